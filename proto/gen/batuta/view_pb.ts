@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/view.proto.
  */
 export const file_batuta_view: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSLTAgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISABCBgoEd2hhdCIyChJVbnN1YnNjcmliZVJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0iRgoKRmxlZXRRdWVyeRIWCg5vbmx5X25lZWRzX3lvdRgBIAEoCBIPCgdjbHVzdGVyGAIgASgJEg8KB21hY2hpbmUYAyABKAkiWwoNUmVzb3VyY2VRdWVyeRIMCgR0eXBlGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIKCgJpZBgDIAEoCRIOCgZsYWJlbHMYBCABKAkSDQoFbGltaXQYBSABKA0iQwoMRXhwbGFpblF1ZXJ5EiEKBHJlZnMYASADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSEAoIaXNfYnJpZWYYAiABKAgiKQoITG9nUXVlcnkSDwoHbWFjaGluZRgBIAEoCRIMCgR0YWlsGAIgASgNIjgKClVzYWdlUXVlcnkSEQoHY2x1c3RlchgBIAEoCUgAEhEKB21hY2hpbmUYAiABKAlIAEIECgJvZiLrAgoGVXBkYXRlEg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNEisKBWZsZWV0GAMgASgLMhouYmF0dXRhLnZpZXcudjEuRmxlZXRCYXRjaEgAEjIKCXJlc291cmNlcxgEIAEoCzIdLmJhdHV0YS52aWV3LnYxLlJlc291cmNlQmF0Y2hIABIyCgtleHBsYW5hdGlvbhgFIAEoCzIbLmJhdHV0YS52aWV3LnYxLkV4cGxhbmF0aW9uSAASKQoFbGluZXMYBiABKAsyGC5iYXR1dGEudmlldy52MS5Mb2dMaW5lc0gAEhAKBnN5bmNlZBgHIAEoCEgAEioKB2ZhaWx1cmUYCCABKAsyFy5iYXR1dGEudmlldy52MS5GYWlsdXJlSAASDwoFdXNhZ2UYCSABKAxIABISCghwcm9ncmVzcxgKIAEoDEgAEhUKC2xhc3RfY2hhbmdlGAsgASgESABCCQoHY29udGVudCIoCgdGYWlsdXJlEgwKBGNvZGUYASABKA0SDwoHbWVzc2FnZRgCIAEoCSLSAgoKRmxlZXRCYXRjaBILCgNpZHMYASADKAkSDQoFbmFtZXMYAiADKAkSDwoHY2x1c3RlchgDIAMoDRILCgNzZXQYBCADKA0SKwoFc3RhdGUYBSADKA4yHC5iYXR1dGEudmlldy52MS5NYWNoaW5lU3RhdGUSDQoFZmxhZ3MYBiADKA0SDQoFdGFsb3MYByADKA0SDgoGcmVhc29uGAggAygNEg0KBXNpbmNlGAkgAygNEg8KB3JlbW92ZWQYCiADKAkSDwoHc3RyaW5ncxgLIAMoCRIOCgZsYWJlbHMYDCADKA0SFAoMbGFiZWxfY291bnRzGA0gAygNEhEKCWFkZHJlc3NlcxgOIAMoCRIPCgdzZXJpYWxzGA8gAygJEg0KBXN0YWdlGBAgAygNEhAKCHByb3ZpZGVyGBEgAygNEhMKC3VuYXZhaWxhYmxlGBIgAygNIkIKDVJlc291cmNlQmF0Y2gSEQoJcmVzb3VyY2VzGAEgAygMEg8KB3JlbW92ZWQYAiADKAkSDQoFdG90YWwYAyABKA0iGQoITG9nTGluZXMSDQoFbGluZXMYASADKAkiWQoLRXhwbGFuYXRpb24SKwoJb2JzdGFjbGVzGAEgAygLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSDAoEdGV4dBgCIAEoCRIPCgdvbWl0dGVkGAMgASgNIroCCghPYnN0YWNsZRIOCgZyZWFzb24YASABKAkSDQoFY291bnQYAiABKA0SIQoEcmVmcxgDIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhINCgVzaW5jZRgEIAEoDRIQCghhdHRlbXB0cxgFIAEoDRIUCgxuZWVkc19wZXJzb24YBiABKAgSEQoJbmV4dF9zdGVwGAcgASgJEg8KB2NvbW1hbmQYCCABKAkSIwoFY2hhaW4YCSADKAsyFC5iYXR1dGEudmlldy52MS5TdGVwEg8KB21hY2hpbmUYCiABKAkSDAoEY29kZRgLIAEoCRIQCghzZXZlcml0eRgMIAEoCRISCgppc19taXNzaW5nGA0gASgIEhUKDW1hY2hpbmVfbmFtZXMYDiADKAkSEAoIaXNfZmF1bHQYDyABKAgiNgoEU3RlcBIMCgR0ZXh0GAEgASgJEiAKA3JlZhgCIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZiIsCg1TZWFyY2hSZXF1ZXN0EgwKBHRleHQYASABKAkSDQoFbGltaXQYAiABKA0iPwoLU2VhcmNoUmVwbHkSIQoEaGl0cxgBIAMoCzITLmJhdHV0YS52aWV3LnYxLkhpdBINCgV0b3RhbBgCIAEoDSJkCgNIaXQSIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEgwKBG5hbWUYAiABKAkSDQoFc3RhdGUYAyABKAkSDwoHY2x1c3RlchgEIAEoCRINCgVtYXRjaBgFIAEoCSpPCgxNYWNoaW5lU3RhdGUSCwoHUlVOTklORxAAEgwKCENIQU5HSU5HEAESDQoJTkVFRFNfWU9VEAISCwoHT0ZGTElORRADEggKBEZSRUUQBCp/CgtNYWNoaW5lRmxhZxIICgROT05FEAASDQoJQ09OTkVDVEVEEAESEQoNQ09OVFJPTF9QTEFORRACEgoKBkxPQ0tFRBAEEg8KC01BSU5URU5BTkNFEAgSCQoFUkVBRFkQEBINCglBVkFJTEFCTEUQIBINCglSRVBMQUNJTkcQQDLpAgoLVmlld1NlcnZpY2USQQoGRm9sbG93Eh0uYmF0dXRhLnZpZXcudjEuRm9sbG93UmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkMKCVN1YnNjcmliZRIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkcKC1Vuc3Vic2NyaWJlEiIuYmF0dXRhLnZpZXcudjEuVW5zdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJDCgVXYXRjaBIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJECgZTZWFyY2gSHS5iYXR1dGEudmlldy52MS5TZWFyY2hSZXF1ZXN0GhsuYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVwbHliBnByb3RvMw");
+  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSLTAgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISABCBgoEd2hhdCIyChJVbnN1YnNjcmliZVJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0iRgoKRmxlZXRRdWVyeRIWCg5vbmx5X25lZWRzX3lvdRgBIAEoCBIPCgdjbHVzdGVyGAIgASgJEg8KB21hY2hpbmUYAyABKAkiWwoNUmVzb3VyY2VRdWVyeRIMCgR0eXBlGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIKCgJpZBgDIAEoCRIOCgZsYWJlbHMYBCABKAkSDQoFbGltaXQYBSABKA0iQwoMRXhwbGFpblF1ZXJ5EiEKBHJlZnMYASADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSEAoIaXNfYnJpZWYYAiABKAgiKQoITG9nUXVlcnkSDwoHbWFjaGluZRgBIAEoCRIMCgR0YWlsGAIgASgNIjgKClVzYWdlUXVlcnkSEQoHY2x1c3RlchgBIAEoCUgAEhEKB21hY2hpbmUYAiABKAlIAEIECgJvZiLrAgoGVXBkYXRlEg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNEisKBWZsZWV0GAMgASgLMhouYmF0dXRhLnZpZXcudjEuRmxlZXRCYXRjaEgAEjIKCXJlc291cmNlcxgEIAEoCzIdLmJhdHV0YS52aWV3LnYxLlJlc291cmNlQmF0Y2hIABIyCgtleHBsYW5hdGlvbhgFIAEoCzIbLmJhdHV0YS52aWV3LnYxLkV4cGxhbmF0aW9uSAASKQoFbGluZXMYBiABKAsyGC5iYXR1dGEudmlldy52MS5Mb2dMaW5lc0gAEhAKBnN5bmNlZBgHIAEoCEgAEioKB2ZhaWx1cmUYCCABKAsyFy5iYXR1dGEudmlldy52MS5GYWlsdXJlSAASDwoFdXNhZ2UYCSABKAxIABISCghwcm9ncmVzcxgKIAEoDEgAEhUKC2xhc3RfY2hhbmdlGAsgASgESABCCQoHY29udGVudCIoCgdGYWlsdXJlEgwKBGNvZGUYASABKA0SDwoHbWVzc2FnZRgCIAEoCSLSAgoKRmxlZXRCYXRjaBILCgNpZHMYASADKAkSDQoFbmFtZXMYAiADKAkSDwoHY2x1c3RlchgDIAMoDRILCgNzZXQYBCADKA0SKwoFc3RhdGUYBSADKA4yHC5iYXR1dGEudmlldy52MS5NYWNoaW5lU3RhdGUSDQoFZmxhZ3MYBiADKA0SDQoFdGFsb3MYByADKA0SDgoGcmVhc29uGAggAygNEg0KBXNpbmNlGAkgAygNEg8KB3JlbW92ZWQYCiADKAkSDwoHc3RyaW5ncxgLIAMoCRIOCgZsYWJlbHMYDCADKA0SFAoMbGFiZWxfY291bnRzGA0gAygNEhEKCWFkZHJlc3NlcxgOIAMoCRIPCgdzZXJpYWxzGA8gAygJEg0KBXN0YWdlGBAgAygNEhAKCHByb3ZpZGVyGBEgAygNEhMKC3VuYXZhaWxhYmxlGBIgAygNIkIKDVJlc291cmNlQmF0Y2gSEQoJcmVzb3VyY2VzGAEgAygMEg8KB3JlbW92ZWQYAiADKAkSDQoFdG90YWwYAyABKA0iGQoITG9nTGluZXMSDQoFbGluZXMYASADKAkiWQoLRXhwbGFuYXRpb24SKwoJb2JzdGFjbGVzGAEgAygLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSDAoEdGV4dBgCIAEoCRIPCgdvbWl0dGVkGAMgASgNIroCCghPYnN0YWNsZRIOCgZyZWFzb24YASABKAkSDQoFY291bnQYAiABKA0SIQoEcmVmcxgDIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhINCgVzaW5jZRgEIAEoDRIQCghhdHRlbXB0cxgFIAEoDRIUCgxuZWVkc19wZXJzb24YBiABKAgSEQoJbmV4dF9zdGVwGAcgASgJEg8KB2NvbW1hbmQYCCABKAkSIwoFY2hhaW4YCSADKAsyFC5iYXR1dGEudmlldy52MS5TdGVwEg8KB21hY2hpbmUYCiABKAkSDAoEY29kZRgLIAEoCRIQCghzZXZlcml0eRgMIAEoCRISCgppc19taXNzaW5nGA0gASgIEhUKDW1hY2hpbmVfbmFtZXMYDiADKAkSEAoIaXNfZmF1bHQYDyABKAgiNgoEU3RlcBIMCgR0ZXh0GAEgASgJEiAKA3JlZhgCIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZiIsCg1TZWFyY2hSZXF1ZXN0EgwKBHRleHQYASABKAkSDQoFbGltaXQYAiABKA0iPwoLU2VhcmNoUmVwbHkSIQoEaGl0cxgBIAMoCzITLmJhdHV0YS52aWV3LnYxLkhpdBINCgV0b3RhbBgCIAEoDSJkCgNIaXQSIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEgwKBG5hbWUYAiABKAkSDQoFc3RhdGUYAyABKAkSDwoHY2x1c3RlchgEIAEoCRINCgVtYXRjaBgFIAEoCSIRCg9EaWFnbm9zZVJlcXVlc3QixQEKCURpYWdub3NpcxIzCghmaW5kaW5ncxgBIAMoCzIhLmJhdHV0YS52aWV3LnYxLkRpYWdub3Npcy5GaW5kaW5nEg8KB3NraXBwZWQYAiADKAkacgoHRmluZGluZxIMCgRjb2RlGAEgASgJEhIKCmlzX3NlcmlvdXMYAiABKAgSDwoHY2x1c3RlchgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEhEKCW5leHRfc3RlcBgFIAEoCRIQCghjb21tYW5kcxgGIAMoCSpPCgxNYWNoaW5lU3RhdGUSCwoHUlVOTklORxAAEgwKCENIQU5HSU5HEAESDQoJTkVFRFNfWU9VEAISCwoHT0ZGTElORRADEggKBEZSRUUQBCp/CgtNYWNoaW5lRmxhZxIICgROT05FEAASDQoJQ09OTkVDVEVEEAESEQoNQ09OVFJPTF9QTEFORRACEgoKBkxPQ0tFRBAEEg8KC01BSU5URU5BTkNFEAgSCQoFUkVBRFkQEBINCglBVkFJTEFCTEUQIBINCglSRVBMQUNJTkcQQDKxAwoLVmlld1NlcnZpY2USQQoGRm9sbG93Eh0uYmF0dXRhLnZpZXcudjEuRm9sbG93UmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkMKCVN1YnNjcmliZRIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkcKC1Vuc3Vic2NyaWJlEiIuYmF0dXRhLnZpZXcudjEuVW5zdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJDCgVXYXRjaBIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJECgZTZWFyY2gSHS5iYXR1dGEudmlldy52MS5TZWFyY2hSZXF1ZXN0GhsuYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVwbHkSRgoIRGlhZ25vc2USHy5iYXR1dGEudmlldy52MS5EaWFnbm9zZVJlcXVlc3QaGS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXNiBnByb3RvMw");
 
 /**
  * @generated from message batuta.view.v1.FollowRequest
@@ -902,6 +902,98 @@ export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
   messageDesc(file_batuta_view, 20);
 
 /**
+ * @generated from message batuta.view.v1.DiagnoseRequest
+ */
+export type DiagnoseRequest = Message<"batuta.view.v1.DiagnoseRequest"> & {
+};
+
+/**
+ * Describes the message batuta.view.v1.DiagnoseRequest.
+ * Use `create(DiagnoseRequestSchema)` to create a new message.
+ */
+export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 21);
+
+/**
+ * The ways in which a server and its clusters are not prepared for a failure.
+ *
+ * @generated from message batuta.view.v1.Diagnosis
+ */
+export type Diagnosis = Message<"batuta.view.v1.Diagnosis"> & {
+  /**
+   * The serious ones first.
+   *
+   * @generated from field: repeated batuta.view.v1.Diagnosis.Finding findings = 1;
+   */
+  findings: Diagnosis_Finding[];
+
+  /**
+   * The checks that the caller's role does not allow.
+   *
+   * @generated from field: repeated string skipped = 2;
+   */
+  skipped: string[];
+};
+
+/**
+ * Describes the message batuta.view.v1.Diagnosis.
+ * Use `create(DiagnosisSchema)` to create a new message.
+ */
+export const DiagnosisSchema: GenMessage<Diagnosis> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 22);
+
+/**
+ * @generated from message batuta.view.v1.Diagnosis.Finding
+ */
+export type Diagnosis_Finding = Message<"batuta.view.v1.Diagnosis.Finding"> & {
+  /**
+   * A reason code.
+   *
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * Data or a machine may be lost, or something stops working within a week.
+   *
+   * @generated from field: bool is_serious = 2;
+   */
+  isSerious: boolean;
+
+  /**
+   * Empty for the server itself.
+   *
+   * @generated from field: string cluster = 3;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string message = 4;
+   */
+  message: string;
+
+  /**
+   * @generated from field: string next_step = 5;
+   */
+  nextStep: string;
+
+  /**
+   * The commands that fix it, in order. BUCKET and URL are placeholders. Empty if Batuta has no
+   * such command.
+   *
+   * @generated from field: repeated string commands = 6;
+   */
+  commands: string[];
+};
+
+/**
+ * Describes the message batuta.view.v1.Diagnosis.Finding.
+ * Use `create(Diagnosis_FindingSchema)` to create a new message.
+ */
+export const Diagnosis_FindingSchema: GenMessage<Diagnosis_Finding> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 22, 0);
+
+/**
  * @generated from enum batuta.view.v1.MachineState
  */
 export enum MachineState {
@@ -1062,6 +1154,16 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof SearchRequestSchema;
     output: typeof SearchReplySchema;
+  },
+  /**
+   * Audits the server and the clusters that the caller may read.
+   *
+   * @generated from rpc batuta.view.v1.ViewService.Diagnose
+   */
+  diagnose: {
+    methodKind: "unary";
+    input: typeof DiagnoseRequestSchema;
+    output: typeof DiagnosisSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_view, 0);
