@@ -36,15 +36,15 @@ Deno.test(
     ok(programs);
     await using cleanup = new AsyncDisposableStack();
     const { bucket } = cleanup.use(await startMinio());
-    const server = await startInitializedServer(cleanup, { "kms.enabled": true });
+    const server = await startInitializedServer(cleanup, async (host) => {
+      // A file that only the configuration knows, and without which the server does not start.
+      await ensureOwnCertificate(`${host}/tls`, ["localhost"], Date.now());
+      return { "kms.enabled": true, "outbound.caBundle": `${host}/tls/ca.pem` };
+    });
     const { host, laptop, config, env, run } = server;
     const [key, bundle] = [`${laptop}/recovery.key`, `${host}/tls/ca.pem`];
     await Deno.rename(/\S+(?=: move it there now)/.exec(server.welcome)?.[0] ?? "", key);
-    // A file that only the configuration knows, and without which the server does not start.
-    const { caPem } = await ensureOwnCertificate(`${host}/tls`, ["localhost"], Date.now());
-    await run(0, "configure", "--config", config, `outbound.caBundle=${bundle}`);
-    await server.stop("SIGTERM");
-    await server.start();
+    const caPem = await Deno.readTextFile(bundle);
     env.AWS_ACCESS_KEY_ID = bucket.accessKeyId;
     env.AWS_SECRET_ACCESS_KEY = bucket.secretAccessKey;
     await run(0, "ctl", "backup", "bucket", bucket.bucket, "--s3-endpoint", bucket.endpoint);

@@ -14,6 +14,7 @@ import { ServerBackupRequest, ServerBackupStatus } from "../../resources/backup/
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
+import { ensureOwnCertificate } from "../../server/api/own_certificate.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import {
   findServerBackups,
@@ -106,6 +107,7 @@ Deno.test("retention keeps the last good backup, and the backups of another serv
     serverBackup,
     api: { bindAddress: "127.0.0.1:0", tls: { certificateAuthority: certificates } },
   };
+  await ensureOwnCertificate(`${home}/tls`, ["localhost"], Date.now());
   const { state, registry, backUp } = await start(cleanup, home, settings);
   const namesIn = (path = "") => [...Deno.readDirSync(path)].map(({ name }) => name);
   await backUp();
@@ -114,7 +116,6 @@ Deno.test("retention keeps the last good backup, and the backups of another serv
   deepStrictEqual([before, namesIn(neighbour.status()?.location).length], [[good.lastBackup], 1]);
   await rejects(open(folder, key), /backups of several servers; name one of/);
 
-  await Deno.mkdir(`${home}/tls`);
   await Deno.writeFile(certificates, new Uint8Array(5 << 20));
   const failed = await backUp();
   match(failed.error, /file of api.tls.certificateAuthority: it exceeds 4 MiB/);

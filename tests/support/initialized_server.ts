@@ -33,7 +33,7 @@ const LIFETIME_MS = 900_000;
 /** Runs `init`, sets further keys by their dotted paths, starts the server and logs in. */
 export async function startInitializedServer(
   cleanup: AsyncDisposableStack,
-  keys: Readonly<Record<string, unknown>> = {},
+  keysOf: (host: string) => Promise<Readonly<Record<string, unknown>>>,
 ): Promise<InitializedServer> {
   const [host, laptop] = [`${await makeHome(cleanup)}/host`, await makeHome(cleanup)];
   const factory = cleanup.use(await startImageFactory());
@@ -59,7 +59,7 @@ export async function startInitializedServer(
     "wireguard.advertisedEndpoint": `127.0.0.1:${port}`,
     "ui.enabled": false,
     serviceAccountKeyType: "ecdsa-p256",
-    ...keys,
+    ...await keysOf(host),
   });
   let server: Program = batuta("serve", "--config", config);
   const link = await server.prints(/https:\S+#link=\S+(?=\n)/);
