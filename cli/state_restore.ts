@@ -9,7 +9,6 @@ import { CodedError } from "../base/errors.ts";
 import { trustAuthorities } from "../base/http_client.ts";
 import type { StateFiles } from "../cosi/store/backup/back_up.ts";
 import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
-import type { StateKeys } from "../cosi/store/codec.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import type { OpenedBackup } from "../server/restore/backup_source.ts";
 import type { Destination } from "../server/restore/restore_files.ts";
@@ -19,6 +18,8 @@ import { readText } from "./input_file.ts";
 import { keepPermissions, permissionsToRotate } from "./permissions.ts";
 import { readS3Credentials } from "./s3_credentials.ts";
 import { filesOf, readKeys } from "./state_files.ts";
+
+type StateKeys = Exclude<KeyAccess, "unavailable" | undefined>;
 
 interface RestoreOptions {
   readonly config: string;

@@ -55,18 +55,8 @@ import { SecretRotation } from "./rotation/secret_rotation.ts";
 import { ClusterSecretsRotationStatus } from "./rotation/cluster_secrets_rotation_status.ts";
 import { EtcdBackup } from "./backup/etcd_backup.ts";
 import { RestoreCheck } from "./backup/restore_check.ts";
-import { EtcdBackupKey } from "./backup/etcd_backup_key.ts";
 import { ENCRYPTION_TYPES } from "./encryption/catalogue.ts";
-import { DeletedCluster } from "./backup/deleted_cluster.ts";
-import { EtcdBackupEncryption } from "./backup/etcd_backup_encryption.ts";
-import { EtcdBackupOverallStatus } from "./backup/etcd_backup_overall_status.ts";
-import { EtcdBackupStatus } from "./backup/etcd_backup_status.ts";
-import { EtcdBackupStoreStatus } from "./backup/etcd_backup_store_status.ts";
-import { EtcdBackupS3Config } from "./backup/etcd_backup_s3_config.ts";
-import { EtcdManualBackup } from "./backup/etcd_manual_backup.ts";
-import { EtcdRecovery } from "./backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "./backup/etcd_recovery_status.ts";
-import { ServerBackupRequest, ServerBackupStatus } from "./backup/server_backup.ts";
+import { BACKUP_TYPES } from "./backup/catalogue.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "./cluster/cluster_bootstrap_status.ts";
@@ -211,18 +201,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMachineIdentity,
   ClusterMachineStatus,
   ClusterSecret,
-  EtcdRecoveryStatus,
-  EtcdRecovery,
-  EtcdManualBackup,
-  EtcdBackupS3Config,
-  EtcdBackupStoreStatus,
-  ServerBackupRequest,
-  ServerBackupStatus,
-  EtcdBackupStatus,
-  EtcdBackupOverallStatus,
-  EtcdBackupEncryption,
-  DeletedCluster,
-  EtcdBackupKey,
+  ...BACKUP_TYPES,
   ...ENCRYPTION_TYPES,
   ...RISK_TYPES,
   RestoreCheck,

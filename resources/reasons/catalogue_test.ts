@@ -70,7 +70,10 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
-    WireGuardKeyRevoked`,
+    WireGuardKeyRevoked
+    BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
+    DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
+    RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported`,
 };
 
 const ADVICE = [

@@ -138,7 +138,8 @@ Deno.test("retention keeps the last good backup, and the backups of another serv
   const file = `${last.location}/${last.lastBackup}`;
   await Deno.copyFile(file, `${last.location}/${good.lastBackup}`);
   await Deno.truncate(file, Number(last.size) - 1);
-  await rejects(open(last.location, key), /the backup before it is .*damaged or truncated/);
+  const message = new RegExp(`the backup before it is \\S+/${good.lastBackup}`);
+  await rejects(open(last.location, key), { code: "dataLoss", message });
 });
 
 Deno.test("a bucket that never answers delays no cluster", async () => {

@@ -128,7 +128,7 @@ function volumeFactsOf(status: Status, record: Found<typeof MachineVolumeStatus>
 }
 
 /** The risks of the configuration that a machine has already, which its next boot would reveal. */
-export function findStandingRisks(
+export function findAppliedRisks(
   status: Status,
   record: Found<typeof MachineVolumeStatus>,
 ): Risk[] {

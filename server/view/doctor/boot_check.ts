@@ -10,7 +10,7 @@
 import { sh } from "../../../base/shell.ts";
 import { listedNames } from "../../../base/words.ts";
 import { isFiltering } from "../../../controllers/risk/config/firewall.ts";
-import { findStandingRisks } from "../../../controllers/risk/config/machine_facts.ts";
+import { findAppliedRisks } from "../../../controllers/risk/config/machine_facts.ts";
 import { summarizeRedacted } from "../../../controllers/risk/config/summary.ts";
 import { keyOfValue } from "../../../controllers/risk/config/values.ts";
 import { hasOwnVolumes } from "../../../controllers/risk/config/volume_record.ts";
@@ -48,7 +48,7 @@ export async function checkNextBoot(state: StateView, cluster: string): Promise<
   ) {
     const { metadata: machine } = status;
     const record = peekResource(state, MachineVolumeStatus, machine.id);
-    found.push(...findStandingRisks(status, record).map((risk) => ({ risk, machine })));
+    found.push(...findAppliedRisks(status, record).map((risk) => ({ risk, machine })));
     await longLoops.pause();
   }
   return [...Map.groupBy(found, ({ risk }) => risk.reason.message).values()].flatMap((same) => {
