@@ -14,7 +14,7 @@ import type { fetchCommit } from "../../git/fetch.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { credentialId, originOf } from "../../resources/config/credentials.ts";
+import { credentialId, originOf, valueForCa } from "../../resources/config/credentials.ts";
 import {
   GIT_SOURCE_CONTROLLER,
   GitSource,
@@ -103,9 +103,11 @@ async function observe(
     return { reason: GitSourceReason.GitAccountMissing(spec.runAs?.name ?? "") };
   }
   const origin = originOf(spec.url);
-
-  const valueOf = (name: string): string =>
-    secrets.find(({ metadata }) => metadata.id === credentialId(origin, name))?.spec.value ?? "";
+  const valueOf = (name: string): string => {
+    const secret = secrets.find(({ metadata }) => metadata.id === credentialId(origin, name));
+    // Of all its secrets, a source sends only the password.
+    return valueForCa(secret?.spec, name === spec.passwordSecret ? spec.ca : "") ?? "";
+  };
   const missing = SECRET_FIELDS.map((field) => spec[field]).find((name) => name && !valueOf(name));
   if (missing) return { reason: GitSourceReason.GitSecretMissing(origin, missing) };
   const isPinned = spec.hostKeys.length === 0 && before.hostKeyOrigin === origin;

@@ -17,7 +17,7 @@ import type { Plan } from "../../cosi/plan.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { credentialId } from "../../resources/config/credentials.ts";
+import { credentialId, valueForCa } from "../../resources/config/credentials.ts";
 import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
@@ -43,6 +43,8 @@ import { AlertPlanner } from "./planner.ts";
 export interface NotificationPorts extends DeliveryPorts {
   readonly scan: Scan;
   readonly outboxOf: (target: string) => Outbox;
+  /** Deletes what the server has stored for a deleted target. */
+  release(target: string): Promise<void>;
 }
 
 const INPUTS = {
@@ -115,6 +117,7 @@ export function targetStatusController(ports: NotificationPorts): Controller {
     finalize: async ({ metadata: { id } }) => {
       memory.delete(id);
       await outboxOf(id).clear();
+      await ports.release(id);
     },
   });
 }
@@ -141,7 +144,11 @@ function planRound(
   try {
     target = targetOf(
       spec,
-      (name) => peekResource(state, ConfigSecret, credentialId(urlOf(spec), name))?.spec.value,
+      (name) =>
+        valueForCa(
+          peekResource(state, ConfigSecret, credentialId(urlOf(spec), name))?.spec,
+          spec.ca,
+        ),
     );
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;

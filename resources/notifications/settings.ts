@@ -140,7 +140,10 @@ export function targetOf(
     const value = name && find(name);
     if (value !== undefined) return lineOf("secret", value);
     const command = sh`batuta ctl secret set ${originOf(urlOf(spec))} ${name}`;
-    throw new CodedError("invalidArgument", `a secret is missing; set it with "${command}"`);
+    throw new CodedError(
+      "invalidArgument",
+      `a secret is missing for this URL and CA; set it with "${command}"`,
+    );
   };
   const [url, secret] = [valueOf(spec.urlSecret) || urlOf(spec), valueOf(spec.tokenSecret)];
   const settings = settingsOf(spec);

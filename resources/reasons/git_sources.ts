@@ -50,8 +50,9 @@ export const GitSourceReason = defineReasons({
   GitSecretMissing: {
     severity: "actionRequired",
     message: (origin: string, name: string) =>
-      `a secret of the source is not set; run "${sh`batuta ctl secret set ${origin} ${name}`}"`,
-    description: "A git source names a secret that does not exist for the origin of its URL.",
+      `a secret of the source is not set for its URL and CA; run "${sh`batuta ctl secret set ${origin} ${name}`}"`,
+    description:
+      "A git source names a secret that does not exist for the origin of its URL, or that was set before the source had its CA.",
     nextStep: "Run the command in the message, or correct the URL or the name.",
   },
   GitAccessDenied: {

@@ -26,7 +26,7 @@ export const gitSources: Migration = {
       const old = fromBinary(GitSourceSpecSchema, (await state.get(metadata)).protoSpec);
       if (old.settings === undefined) return undefined;
       const { spec, secrets } = splitCredentials(metadata.id, old);
-      for (const [name, value] of secrets) await putCredential(state, spec.url, name, value);
+      for (const [name, value] of secrets) await putCredential(state, spec, name, value);
       const runAs = create(StoredAccountSchema, { name: spec.account, userId: old.userId });
       // Without authentication there is no account to name.
       return { spec: { ...spec, account: old.userId && spec.account, runAs } };

@@ -62,7 +62,7 @@ export const notifications: Migration = {
         );
         if (!old.settings || !old.credentials) return undefined;
         const { spec, secrets } = configOf(id, old.settings, old.credentials);
-        for (const [name, value] of secrets) await putCredential(state, spec.url, name, value);
+        for (const [name, value] of secrets) await putCredential(state, spec, name, value);
         await adoptStatus(state, id, old.sinceMs);
         return { spec };
       },

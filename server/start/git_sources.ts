@@ -12,10 +12,11 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus, isAccepted } from "../../resources/git_sources/git_source_status.ts";
 import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
+import { removeGeneratedCredentials } from "../changes/credentials.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
 
-/** Removes the source's annotation from all resources, and changes nothing else. */
+/** Removes the source's annotation from all resources, and deletes its generated credentials. */
 async function releaseResources(state: StateCore, name: string): Promise<void> {
   const release = async (ref: Ref): Promise<void> => {
     const stored = state.peek(ref);
@@ -29,6 +30,7 @@ async function releaseResources(state: StateCore, name: string): Promise<void> {
       .filter(({ metadata }) => managerOf(metadata) === managerNameOf(name));
     await Promise.all(marked.map(({ metadata }) => retryOnConflict(() => release(metadata))));
   }
+  await removeGeneratedCredentials(state, GitSource, name);
 }
 
 /** Creates the ports of the controller. */

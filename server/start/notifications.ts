@@ -13,6 +13,7 @@ import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notifi
 import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { createSend } from "../services/notifications/send.ts";
+import { releaseTarget } from "../services/notifications/service.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
 import { expiriesOf } from "./fleet_metrics.ts";
@@ -66,6 +67,7 @@ export function notificationPorts(
     scan: scanOf(context, state),
     send: createSend(url, systemClock),
     outboxOf: (target) => new Outbox(state, target),
+    release: (target) => releaseTarget(state, target),
     report: (id, result, error) => {
       deliveries.inc({ target: id, result });
       if (result === "failed") log.warn("notification not delivered", { id, error });

@@ -8,33 +8,21 @@ import { retryOnConflict } from "../../../base/retry.ts";
 import { requestsOf, type SyncRequests } from "../../../controllers/git_sources/sync_requests.ts";
 import type { Runtime } from "../../../cosi/engine/runtime.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
-import {
-  draftOf,
-  listResources,
-  newMetadata,
-  peekResource,
-  removeResource,
-} from "../../../cosi/typed.ts";
+import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
 import { parseHostKeys } from "../../../git/remote.ts";
 import {
   GitSourceService,
   type SyncGitSourceRequest,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
-import { ConfigSecret, secretNameOf } from "../../../resources/config/config_secret.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
-import {
-  credentialIdsOf,
-  GitSource,
-  intervalSecondsOf,
-} from "../../../resources/git_sources/git_source.ts";
+import { GitSource, intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
-import { putCredential } from "../../changes/credentials.ts";
-import { secretPrefixOf } from "../../changes/inline_git_source.ts";
+import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
+import { getNamed, removeNamed } from "../../changes/named.ts";
 import { writeAsClient } from "../../changes/writer.ts";
 import { readAddRequest } from "./add_request.ts";
 import { WEBHOOK_PATH } from "./webhook.ts";
@@ -49,15 +37,8 @@ export interface GitSourceServiceOptions {
   readonly url: string;
 }
 
-function getSource(state: StateCore, name: string): Resource<typeof GitSource> {
-  const source = peekResource(state, GitSource, name);
-  if (source !== undefined) return source;
-  const shown = JSON.stringify(name.slice(0, 64));
-  throw new CodedError("notFound", `There is no git source ${shown}; see "batuta ctl source list"`);
-}
-
 function infoOf({ state, requests, url }: GitSourceServiceOptions, name: string) {
-  const { spec } = getSource(state, name);
+  const { spec } = getNamed(state, GitSource, name);
   const { $typeName: _, ...same } = spec;
   const status = peekResource(state, GitSourceStatus, name)?.spec;
   const pinned = status?.hostKeyOrigin === originOf(spec.url) ? status.hostKey : "";
@@ -73,30 +54,13 @@ function infoOf({ state, requests, url }: GitSourceServiceOptions, name: string)
   };
 }
 
-/** Deletes the secrets that `Add` created for a source, unless a source still names them. */
-async function removeUnusedSecrets(state: StateCore, name: string): Promise<void> {
-  const used = listResources(state, GitSource).flatMap(({ metadata, spec }) =>
-    metadata.phase === "running" ? credentialIdsOf(spec) : []
-  );
-  for (const { metadata } of listResources(state, ConfigSecret)) {
-    const isOwn = originOf(metadata.id) && secretNameOf(metadata).startsWith(secretPrefixOf(name));
-    if (isOwn && !used.includes(metadata.id)) {
-      await removeResource(state, ConfigSecret, metadata.id);
-    }
-  }
-}
-
-async function waitWhile({ signal }: CallContext, isBusy: () => unknown): Promise<void> {
-  while (!signal.aborted && isBusy()) await systemClock.sleep(20, signal);
-}
-
 async function sync(
   options: GitSourceServiceOptions,
   { name, confirmation }: SyncGitSourceRequest,
   call: CallContext,
 ) {
   const { state, authorizer, requests, runtime } = options;
-  getSource(state, name);
+  getNamed(state, GitSource, name);
   const [own, given] = [requestsOf(requests, name), confirmation.trim().toLowerCase().slice(0, 64)];
   if (given !== "") {
     const about = { resourceType: GitSource.type, resourceId: name };
@@ -108,7 +72,9 @@ async function sync(
       : [given];
   }
   requests.wake?.(name);
-  await waitWhile(call, () => runtime.progressOf(GitSourceStatus, name).isReconciling);
+  while (!call.signal.aborted && runtime.progressOf(GitSourceStatus, name).isReconciling) {
+    await systemClock.sleep(20, call.signal);
+  }
   if (given !== "") own.confirmations = [];
   return infoOf(options, name);
 }
@@ -133,11 +99,11 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
         // A refused source must not replace the stored credentials.
         policy.check(verb, draft.metadata, call, draft);
         policy.complete?.(draft, call);
-        for (const [secret, value] of secrets) await putCredential(state, spec.url, secret, value);
+        for (const [secret, value] of secrets) await putCredential(state, spec, secret, value);
         await writeAsClient({ state, policy, caller: call }, verb, draft);
       });
       restart(name);
-      await removeUnusedSecrets(state, name);
+      await removeGeneratedCredentials(state, GitSource, name);
       return { webhookSecret, webhookUrl: infoOf(options, name).webhookUrl };
     },
     list: () => ({
@@ -147,7 +113,7 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
     async suspend({ name, suspended }, call) {
       // The stored account stays, also if it was removed or its name was given to another.
       await retryOnConflict(async () => {
-        const { metadata, spec } = getSource(state, name);
+        const { metadata, spec } = getNamed(state, GitSource, name);
         const draft = draftOf(GitSource, metadata, { spec: { ...spec, suspended } });
         const record = policy.record?.("update", metadata, call, draft);
         await state.update(draft);
@@ -156,13 +122,9 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
       return {};
     },
     async remove({ name }, call) {
-      const { metadata } = getSource(state, name);
-      const record = policy.record?.("destroy", metadata, call);
-      await removeResource(state, GitSource, name);
-      record?.();
-      restart(name);
-      await removeUnusedSecrets(state, name);
-      await waitWhile(call, () => state.peek(metadata)?.metadata.phase === "tearingDown");
+      await removeNamed({ state, policy, caller: call }, GitSource, name, () => restart(name));
+      // The controller does the same, but only for a source that it has seen.
+      await removeGeneratedCredentials(state, GitSource, name);
       return {};
     },
   });

@@ -262,13 +262,13 @@ Deno.test("messages wait for a missing secret, which is never sent to another ho
   const spec = { type: "slack", url: "http://127.0.0.1:1", urlSecret: "hook" };
   await site.put(NotificationTarget, "ops", spec);
   await site.machine("m", { connected: false });
-  await putCredential(site.state, "http://127.0.0.1:2", "hook", "http://127.0.0.1:2/ops");
+  await putCredential(site.state, { url: "http://127.0.0.1:2" }, "hook", "http://127.0.0.1:2/ops");
   deepEqual(await site.titlesAfter(5 * MINUTE), []);
   match(site.status?.error ?? "", /secret set http:\/\/127.0.0.1:1 hook/);
-  await putCredential(site.state, spec.url, "hook", "http://127.0.0.1:2/ops");
+  await putCredential(site.state, spec, "hook", "http://127.0.0.1:2/ops");
   deepEqual(await site.titlesAfter(MINUTE), []);
   equal(site.status?.error, 'the secret "hook" must be a URL on http://127.0.0.1:1');
-  await putCredential(site.state, spec.url, "hook", `${spec.url}/ops\r\n`);
+  await putCredential(site.state, spec, "hook", `${spec.url}/ops\r\n`);
   deepEqual(await site.titlesAfter(0), [`[warning] ${LOST}`]);
 });
 

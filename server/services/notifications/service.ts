@@ -13,7 +13,6 @@ import type { Scan } from "../../../controllers/notifications/detect/scan.ts";
 import { configOf, generatedPrefixOf } from "../../../controllers/notifications/generated_spec.ts";
 import { Outbox } from "../../../controllers/notifications/outbox.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import {
   draftOf,
@@ -33,13 +32,12 @@ import {
   type SilenceRequest,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { credentialId } from "../../../resources/config/credentials.ts";
+import { credentialId, valueForCa } from "../../../resources/config/credentials.ts";
 import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
 import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
 import { NotificationTargetStatus } from "../../../resources/notifications/notification_target_status.ts";
 import {
   quoted,
-  secretIdsOf,
   settingsOf,
   silenceOf,
   targetOf,
@@ -47,7 +45,8 @@ import {
 } from "../../../resources/notifications/settings.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import { untilFound } from "../../api/following.ts";
-import { putCredential } from "../../changes/credentials.ts";
+import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
+import { getNamed, removeNamed } from "../../changes/named.ts";
 import { writeAsClient } from "../../changes/writer.ts";
 import { listNotifications } from "./list.ts";
 
@@ -82,46 +81,10 @@ export function createNotificationService(options: NotificationServiceOptions): 
     remove: ({ name }, caller) => lock(name, () => removeTarget({ ...options, caller }, name)),
     silence: (given, caller) => addSilence({ ...options, caller }, given),
     endSilence: async ({ id }, caller) => {
-      await remove({ ...options, caller }, NotificationSilence, id.trim().toLowerCase());
+      await removeNamed({ ...options, caller }, NotificationSilence, id.trim().toLowerCase());
       return {};
     },
   });
-}
-
-function get<T extends ResourceType>(state: StateCore, type: T, id: string): Resource<T> {
-  const found = peekResource(state, type, id);
-  if (found !== undefined) return found;
-  const noun = type.display.displayType;
-  throw new CodedError(
-    "notFound",
-    `There is no ${noun} ${quoted(id)}; see "${sh`batuta ctl get ${noun}`}"`,
-  );
-}
-
-async function remove({ state, policy, caller }: Request, type: ResourceType, id: string) {
-  const { metadata } = get(state, type, id);
-  policy.check("destroy", metadata, caller);
-  const record = policy.record?.("destroy", metadata, caller);
-  await removeResource(state, type, id);
-  record?.();
-  await untilFound(
-    state,
-    type,
-    caller.signal,
-    () => state.peek(metadata)?.metadata.phase !== "tearingDown",
-  );
-}
-
-/** Deletes the secrets that `Add` stored for a spec, unless a target still names them. */
-async function removeSecrets(
-  state: StateCore,
-  { metadata, spec }: Resource<typeof NotificationTarget>,
-) {
-  const used = listResources(state, NotificationTarget).flatMap(({ spec }) => secretIdsOf(spec));
-  for (const id of secretIdsOf(spec)) {
-    const isOwn = id.includes(generatedPrefixOf(metadata.id));
-    if (isOwn && !used.includes(id)) await removeResource(state, ConfigSecret, id);
-  }
 }
 
 async function addTarget(request: Request, given: AddNotificationTargetRequest) {
@@ -135,7 +98,8 @@ async function addTarget(request: Request, given: AddNotificationTargetRequest) 
   const { type, username } = settingsOf(configOf(name, settings, {}).spec);
   const old = previous && settingsOf(previous.spec).type === type ? previous.spec : undefined;
   const stored = (secret = "") =>
-    old && peekResource(state, ConfigSecret, credentialId(urlOf(old), secret))?.spec.value;
+    old &&
+    valueForCa(peekResource(state, ConfigSecret, credentialId(urlOf(old), secret))?.spec, old.ca);
   const [url = "", token = ""] = [credentials?.url.trim(), credentials?.secret.trim()];
   const isKept = old !== undefined && url === "";
   // A stored secret is never sent to a new URL. A signing secret is not sent at all.
@@ -146,6 +110,11 @@ async function addTarget(request: Request, given: AddNotificationTargetRequest) 
   if (isKept) {
     Object.assign(spec, { url: old.url, urlSecret: old.urlSecret });
     if (type !== "email" || username !== "") spec.tokenSecret ||= old.tokenSecret;
+    // The target's own credentials follow it to another CA. Those that an Admin has set do not.
+    for (const each of [spec.urlSecret, spec.tokenSecret]) {
+      const value = secrets.get(each) ?? stored(each);
+      if (value && each.startsWith(generatedPrefixOf(name))) secrets.set(each, value);
+    }
   }
   const verb = previous ? "update" : "create";
   const blank = newMetadata(NotificationTarget, name);
@@ -157,17 +126,19 @@ async function addTarget(request: Request, given: AddNotificationTargetRequest) 
     throw new CodedError("invalidArgument", text);
   }
   policy.check(verb, blank, caller, draft());
-  await Promise.all([...secrets].map((pair) => putCredential(state, urlOf(spec), ...pair)));
+  await Promise.all(
+    [...secrets].map((pair) => putCredential(state, { ...spec, url: urlOf(spec) }, ...pair)),
+  );
   await retryOnConflict(() => writeAsClient(request, verb, draft()));
-  if (previous !== undefined) await removeSecrets(state, previous);
+  if (previous !== undefined) await removeGeneratedCredentials(state, NotificationTarget, name);
   return { secret: known === undefined ? secret : "" };
 }
 
 async function testTarget({ state, clock, caller }: Request, name: string) {
-  get(state, NotificationTarget, name);
+  getNamed(state, NotificationTarget, name);
   const id = await new Outbox(state, name).requestTest(clock.nowMs());
   const { testError } = await untilFound(state, NotificationTargetStatus, caller.signal, () => {
-    get(state, NotificationTarget, name);
+    getNamed(state, NotificationTarget, name);
     const status = peekResource(state, NotificationTargetStatus, name)?.spec;
     return status?.testId === id && status;
   });
@@ -176,11 +147,16 @@ async function testTarget({ state, clock, caller }: Request, name: string) {
 }
 
 async function removeTarget(request: Request, name: string) {
-  const target = get(request.state, NotificationTarget, name);
-  await remove(request, NotificationTarget, name);
-  await removeSecrets(request.state, target);
-  await removeSilences(request.state, ({ target }) => target === name);
+  await removeNamed(request, NotificationTarget, name);
+  // The controller does the same, but only for a target that it has seen.
+  await releaseTarget(request.state, name);
   return {};
+}
+
+/** Deletes the credentials and silences that this service stored for a deleted target. */
+export async function releaseTarget(state: StateCore, name: string): Promise<void> {
+  await removeGeneratedCredentials(state, NotificationTarget, name);
+  await removeSilences(state, ({ target }) => target === name);
 }
 
 /** Deletes only silences with generated IDs. Applying a file would start the others again. */
@@ -203,5 +179,5 @@ async function addSilence(request: Request, { silence, seconds }: SilenceRequest
   const metadata = newMetadata(NotificationSilence, randomBytes(4).toString("hex"));
   await removeSilences(state, ({ endsMs }) => endsMs <= clock.nowMs());
   await writeAsClient(request, "create", draftOf(NotificationSilence, metadata, { spec }));
-  return silenceOf(get(state, NotificationSilence, metadata.id));
+  return silenceOf(getNamed(state, NotificationSilence, metadata.id));
 }

@@ -79,6 +79,7 @@ export class TestSite implements AsyncDisposable {
     const controller = targetStatusController({
       clock,
       report: () => {},
+      release: () => Promise.resolve(),
       outboxOf: (target) => new Outbox(state, target),
       scan: createScan({
         state,
@@ -113,7 +114,7 @@ export class TestSite implements AsyncDisposable {
   async add(name = "ops", given: Settings = {}): Promise<void> {
     const settings = create(NotificationSettingsSchema, { type: "slack", ...given });
     const { spec, secrets } = configOf(name, settings, { url: `http://127.0.0.1:1/${name}` });
-    for (const pair of secrets) await putCredential(this.state, spec.url, ...pair);
+    for (const pair of secrets) await putCredential(this.state, spec, ...pair);
     await this.put(NotificationTarget, name, spec);
     await this.pass(0);
   }

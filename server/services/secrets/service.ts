@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
-import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import {
@@ -26,14 +26,12 @@ import {
   describeSecret,
   HISTORY_VERSION_KEY,
   listedSecrets,
-  previousValuesAfter,
   secretId,
   secretNameOf,
   secretScopeOf,
   valuesOf,
 } from "../../../resources/config/config_secret.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
-import { credentialIdsOf, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
@@ -41,11 +39,10 @@ import type { Caller } from "../../../rpc/grpc/caller.ts";
 import { implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
+import { nextSecretSpec, usersOfCredential } from "../../changes/credentials.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { requesterOf } from "../../view/preview/trial.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
-import { secretIdsOf } from "../../../resources/notifications/settings.ts";
 
 export interface SecretServiceOptions {
   readonly state: StateCore;
@@ -203,7 +200,12 @@ function nextVersionOf(state: StateCore, request: SetSecretRequest): RawResource
   const labels = clusterOfScope(cluster) ? { [LABEL_CLUSTER]: cluster } : {};
   const stored = peekResource(state, ConfigSecret, id);
   const value = valueOf(request, stored);
-  if (stored?.spec.value === value) return undefined;
+  // Only a caller who sends the value may bind it to other CAs.
+  const cas = request.restoreVersion === 0
+    ? usersOfCredential(state, id).map(({ spec }) => spec.ca)
+    : stored?.spec.cas ?? [];
+  const spec = nextSecretSpec(stored, value, cas);
+  if (spec === undefined) return undefined;
   const siblings = state.snapshot(ConfigSecret, selectionOf({ [LABEL_CLUSTER]: cluster }));
   if (!stored && siblings.length >= MAX_PER_CLUSTER) {
     throw new CodedError(
@@ -213,11 +215,10 @@ function nextVersionOf(state: StateCore, request: SetSecretRequest): RawResource
       }: the cluster has ${MAX_PER_CLUSTER} secrets, which is the limit`,
     );
   }
-  const previousValues = previousValuesAfter(stored);
   const { metadata, protoSpec } = draftOf(
     ConfigSecret,
     stored?.metadata ?? newMetadata(ConfigSecret, id),
-    { labels, spec: { value, previousValues } },
+    { labels, spec },
   );
   return new RawResource({ ...metadata, version: (stored?.metadata.version ?? 0) + 1 }, protoSpec);
 }
@@ -243,23 +244,9 @@ function checkPlan({ cluster, name, force }: SetSecretRequest, { preview }: Chan
   );
 }
 
-/** The resources that refer to credentials, each with the IDs of those. */
-function credentialUsers(state: StateCore): { metadata: Metadata; ids: string[] }[] {
-  return [
-    ...listResources(state, GitSource).map(({ metadata, spec }) => ({
-      metadata,
-      ids: credentialIdsOf(spec),
-    })),
-    ...listResources(state, NotificationTarget).map(({ metadata, spec }) => ({
-      metadata,
-      ids: secretIdsOf(spec),
-    })),
-  ];
-}
-
 function usersOf(state: StateCore, { cluster, name }: Named): string[] {
   if (clusterOfScope(cluster) === undefined) {
-    return credentialUsers(state).filter(({ ids }) => ids.includes(secretId(cluster, name)))
+    return usersOfCredential(state, secretId(cluster, name))
       .map(({ metadata: { type, id } }) => `${type}/${id}`);
   }
   return [ConfigPatch, KubernetesManifestGroup]
