@@ -3,14 +3,18 @@
 /** The subcommands of `batuta ctl notification` that change or test something. @module */
 
 import { sh } from "../../../base/shell.ts";
+import { type Ref, refOf } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { NotificationService } from "../../../proto/gen/batuta/notification_pb.ts";
+import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { readCredentialFile } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
 import { timeOf } from "../output/rows.ts";
+import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readSeconds, readWait } from "../usage.ts";
 
 interface AddOptions extends ConnectOptions {
@@ -43,15 +47,16 @@ interface SilenceOptions extends ConnectOptions {
 /** Longer than the server waits for a target. */
 const TEST_TIMEOUT_MS = 30_000;
 
-/** Connects, and runs `work` with a client of the notification service. */
+/** Connects, warns of the owner of the `changed` resource, and runs `work` with a client. */
 export function withNotifications<T>(
   options: ConnectOptions,
   work: (client: Client<typeof NotificationService>, state: State) => Promise<T>,
+  changed?: Ref,
 ): Promise<T> {
-  return withState(
-    options,
-    (state, channel) => work(createClient(NotificationService, channel), state),
-  );
+  return withState(options, async (state, channel) => {
+    if (changed) await warnOfOwners(channel, [deleteChange(changed)]);
+    return await work(createClient(NotificationService, channel), state);
+  });
 }
 
 function wholeSeconds(seconds: number): number {
@@ -73,6 +78,7 @@ export async function runAdd(name: string, options: AddOptions): Promise<void> {
   const { secret } = await withNotifications(
     options,
     (client) => client.add({ name, settings, credentials, replace }),
+    replace ? refOf(NotificationTarget, name) : undefined,
   );
   const command = sh`batuta ctl notification test ${name}`;
   console.log(`notification target "${name}" is saved; check it with "${command}"`);
@@ -92,7 +98,11 @@ export async function runTest(name: string, options: ConnectOptions): Promise<vo
 export async function runSilence(name: string | undefined, options: SilenceOptions): Promise<void> {
   const { end, cluster = "", events = [], comment = "" } = options;
   if (end !== undefined) {
-    await withNotifications(options, (client) => client.endSilence({ id: end }));
+    await withNotifications(
+      options,
+      (client) => client.endSilence({ id: end }),
+      refOf(NotificationSilence, end.trim().toLowerCase()),
+    );
     return console.log(`silence ${end} has ended`);
   }
   if (options.for === undefined) {
@@ -119,6 +129,10 @@ export async function runSilence(name: string | undefined, options: SilenceOptio
 
 /** Removes a target. */
 export async function runRemove(name: string, options: ConnectOptions): Promise<void> {
-  await withNotifications(options, (client) => client.remove({ name }));
+  await withNotifications(
+    options,
+    (client) => client.remove({ name }),
+    refOf(NotificationTarget, name),
+  );
   console.log(`notification target "${name}" is removed`);
 }

@@ -11,6 +11,8 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { EVENTS } from "../../../resources/notifications/events.ts";
+import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
+import type { Api } from "../../core/connection/api.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Button } from "../../core/parts/button.tsx";
@@ -18,6 +20,7 @@ import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, Select, TextField } from "../../core/parts/form.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
+import { withOwners } from "../../core/preview/owners.ts";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
@@ -76,16 +79,22 @@ function Silence({ silence }: { silence: NotificationSilenceSpec }) {
     [machine],
   );
   const text = describe({ ...silence, machine: status.value?.spec.network?.hostname || machine });
-  const plan = () => ({
-    steps: [
-      call(
-        `Stop silencing ${text}`,
-        async (api) => void await api.client(NotificationService).endSilence({ id }),
-      ),
-    ],
-    notes: ["Problems that still last are reported."],
-    command: ctl("notification", "silence", "--end", id),
-  });
+  const plan = (api: Api) =>
+    withOwners(
+      api,
+      {
+        steps: [
+          call(
+            `Stop silencing ${text}`,
+            async (api) => void await api.client(NotificationService).endSilence({ id }),
+          ),
+        ],
+        notes: ["Problems that still last are reported."],
+        command: ctl("notification", "silence", "--end", id),
+      },
+      NotificationSilence,
+      id,
+    );
   return (
     <li>
       <div className="notification-text">

@@ -10,6 +10,7 @@ import {
   type NotificationSettings,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
 import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
 import { useHost } from "../../core/hooks/host.ts";
 import { useShell } from "../../core/hooks/shell.ts";
@@ -18,6 +19,7 @@ import type { Action } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
+import { withOwners } from "../../core/preview/owners.ts";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
@@ -66,7 +68,11 @@ export function TargetCard({ target, onEdit, onChange }: {
     onChange?.();
   };
   const remove = () =>
-    propose({ title: `Remove ${name}`, verb: "Remove", plan: () => removalPlan(target) });
+    propose({
+      title: `Remove ${name}`,
+      verb: "Remove",
+      plan: (api) => withOwners(api, removalPlan(target), NotificationTarget, name),
+    });
   const actions: Action[] = [
     { label: "Send test", needs: "Admin", disabled: isTesting && "A test is running", run: test },
     { label: "Edit", needs: "Admin", run: onEdit },

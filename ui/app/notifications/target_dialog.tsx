@@ -9,10 +9,13 @@ import {
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { EVENTS } from "../../../resources/notifications/events.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import type { Api } from "../../core/connection/api.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Code } from "../../core/parts/text.tsx";
+import { withOwners } from "../../core/preview/owners.ts";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
@@ -104,7 +107,13 @@ export function TargetDialog(
     'Use only lower-case letters, digits and "-"';
   const delayError = !((parseDuration(values.delay) ?? -1) >= 0) &&
     "Enter a duration such as 90s or 5m";
-  const plan = () => planOf(values, target !== undefined);
+  const plan = (api: Api) =>
+    withOwners(
+      api,
+      planOf(values, target !== undefined),
+      NotificationTarget,
+      ...target ? [target.name] : [],
+    );
   return (
     <Dialog title={title} onClose={onClose}>
       <Form

@@ -9,9 +9,11 @@
 
 import { formatError } from "../../../base/errors.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import type { Api } from "../connection/api.ts";
 import { machineRef, type MachineRow } from "../fleet/row.ts";
 import { forEachConcurrently } from "../preview/apply.ts";
+import { withOwners } from "../preview/owners.ts";
 import type { Plan } from "../preview/proposal.ts";
 import { call } from "../preview/steps.ts";
 import { ctl } from "../text/safe.ts";
@@ -122,7 +124,7 @@ export async function planCalls(
   const effects = taken.flatMap((row) =>
     [answers.get(row) ?? []].flat().map((text) => ({ text, row }))
   );
-  return {
+  const plan = {
     steps: taken.map((row) => call(stepText(verb, row), async () => void await ask(row, false))),
     notes: [
       ...taken.length > 1 && (verb === "Reboot" || verb === "Shut down")
@@ -140,6 +142,8 @@ export async function planCalls(
     skipped,
     weight,
   };
+  const leaving = verb === "Replace" || verb === "Remove from cluster" ? taken : [];
+  return await withOwners(api, plan, MachineSetNode, ...leaving.map(({ id }) => id));
 }
 
 /** Finds, by further dry runs, a flag with which the server accepts more machines than in `plan`. */

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { fromBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
+import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { PowerRequestSchema } from "../../../proto/gen/batuta/operations_pb.ts";
 import { createApi } from "../connection/api.ts";
 import { rowOf } from "../fleet/testing.ts";
@@ -48,6 +49,22 @@ Deno.test("planCalls() takes down at most one control plane per cluster", async 
     const { steps, skipped } = await planCalls(agreeing, verb, rows, {});
     deepStrictEqual(steps.map((step) => / ([a-d])\b/.exec(titleOf(step))?.[1]), ["a", "c", "d"]);
     match(String(skipped), /^b: .*quorum$/);
+  }
+});
+
+Deno.test("planCalls() names the owner before a machine leaves its cluster", async () => {
+  const api = createApi(async function* (method, bytes) {
+    const { input, output } = ChangeSetService.method.owners;
+    const changes = method.endsWith("Owners") ? fromBinary(input, bytes).changes : [];
+    yield toBinary(
+      output,
+      create(output, { warnings: changes.map(({ ref }) => `git: ${ref?.id}`) }),
+    );
+  });
+  const row = rowOf("a");
+  for (const verb of ["Replace", "Remove from cluster", "Reboot"] as const) {
+    const { notes } = await planCalls(api, verb, [row], {});
+    deepStrictEqual(notes, verb === "Reboot" ? [] : [`git: ${row.id}`]);
   }
 });
 
