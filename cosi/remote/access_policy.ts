@@ -10,6 +10,7 @@
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Change, Kind, Metadata, Ref } from "../resource.ts";
 import type { StateCore } from "../state/core.ts";
+import type { RawResource } from "../state/raw_resource.ts";
 import type { ResourceDraft } from "../state/state.ts";
 
 /** The operation that a client requests. */
@@ -36,6 +37,8 @@ export interface AccessPolicy {
   settle?(type: string, id?: string): Promise<void> | undefined;
   /** Filters the resources that an authorized caller sees. By default, all are visible. */
   filterOf?(kind: Kind, caller: Caller): ((metadata: Metadata) => boolean) | undefined;
+  /** The form of a stored resource in the reply to a Get. By default, the stored form. */
+  present?(resource: RawResource): RawResource;
   /** A different state to read, for a kind that is computed for each caller. */
   computed?(target: AccessTarget, caller: Caller): StateCore | undefined;
   /**

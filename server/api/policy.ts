@@ -23,6 +23,7 @@ import { createContentChecks } from "./content_checks.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { createCallerPermissions } from "./caller_permissions.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
+import { withReleasedAnnotations } from "./released_annotations.ts";
 import { withRunAs } from "./run_as.ts";
 
 export interface PolicyOptions {
@@ -80,6 +81,7 @@ export function createPolicy(
         caller,
       ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
+    present: withReleasedAnnotations,
     computed: createCallerPermissions(authorizer, state),
     record: createChangeRecords(authorizer, types, state),
   };
