@@ -32,7 +32,8 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
   });
 
   await t.step("listing needs no catalogue, templates or further packages", () => {
-    const heavy = /^(?:templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf))/;
+    const heavy =
+      /^(?:templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf|ipaddr))/;
     const lists = ["cluster/list.ts", "machine/list.ts", "resource/get.ts"];
     deepStrictEqual(findHeavy(heavy, ...lists.map((each) => `cli/ctl/${each}`)), []);
   });

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { BlockList, isIP } from "node:net";
+import { subnetContains } from "../../lang/ip.ts";
 import type { MachineStatusSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 /** Normalizes a host name or an address for comparison. */
@@ -45,10 +45,8 @@ export function listAddresses({ network, managementAddress }: MachineStatusSpec)
     const address = slash < 0 ? prefix : prefix.slice(0, slash);
     if (address === managementAddress || LOCAL_ADDRESS.test(address)) continue;
     usable.add(address);
-    const length = prefix.slice(address.length + 1);
-    if (main !== undefined || !/^\d+$/.test(length)) continue;
-    if (network?.defaultGateways.some((gateway) => isInSubnet(gateway, address, Number(length)))) {
-      main = address;
+    if (network?.defaultGateways.some((gateway) => subnetContains(prefix, gateway))) {
+      main ??= address;
     }
   }
   return main !== undefined && usable.delete(main) ? [main, ...usable] : [...usable];
@@ -57,29 +55,4 @@ export function listAddresses({ network, managementAddress }: MachineStatusSpec)
 /** The machine's main IP address. */
 export function findMainAddress(spec: MachineStatusSpec): string | undefined {
   return listAddresses(spec)[0];
-}
-
-/** Converts a valid IPv4 address to a number. */
-function numberOf(address: string): number {
-  let value = 0;
-  let octet = 0;
-  for (const character of address) {
-    if (character === ".") value = 256 * value + octet;
-    octet = character === "." ? 0 : 10 * octet + Number(character);
-  }
-  return 256 * value + octet;
-}
-
-/** Does not use `lang/ip.ts`, whose package would slow the start of every `ctl` listing. */
-function isInSubnet(other: string, address: string, length: number): boolean {
-  const family = isIP(address);
-  if (family === 0 || family !== isIP(other) || length > (family === 4 ? 32 : 128)) return false;
-  if (family === 4) {
-    // Arithmetic for IPv4: a BlockList would double the time to compute a machine's table row.
-    const size = 2 ** (32 - length);
-    return Math.floor(numberOf(other) / size) === Math.floor(numberOf(address) / size);
-  }
-  const subnet = new BlockList();
-  subnet.addSubnet(address, length, "ipv6");
-  return subnet.check(other, "ipv6");
 }
