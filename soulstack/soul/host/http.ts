@@ -10,10 +10,10 @@
 
 import { lookup } from "node:dns/promises";
 import type { IncomingMessage } from "node:http";
-import { BlockList, isIP } from "node:net";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import { redactUrl } from "../../../base/redact.ts";
 import { VERSION } from "../../../base/version.ts";
+import { isAddress, parsePeerIp, subnetContains } from "../../../lang/ip.ts";
 import { parseDurationMs } from "../../destiny/modules/forms.ts";
 import { deadline } from "./deadline.ts";
 import { unlessAbsent } from "./disk.ts";
@@ -25,19 +25,26 @@ import { findProxy, type HttpProxy, nameOf, openTunnel, portOf } from "./proxy.t
 
 const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
+/**
+ * Deno loses a close_notify that arrives while the socket is paused, and with it the end of a body
+ * that has no length. Responses are consumed faster than they arrive, so this buffer never fills.
+ */
+const TLS_BUFFER_BYTES = 16 << 20;
 const CA_FILES = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
 const PRIVATE_NETWORKS = [
-  ["0.0.0.0", 8],
-  ["10.0.0.0", 8],
-  ["100.64.0.0", 10],
-  ["127.0.0.0", 8],
-  ["169.254.0.0", 16],
-  ["172.16.0.0", 12],
-  ["192.0.0.0", 24],
-  ["192.168.0.0", 16],
-  ["198.18.0.0", 15],
-  ["224.0.0.0", 3],
-] as const;
+  "0.0.0.0/8",
+  "10.0.0.0/8",
+  "100.64.0.0/10",
+  "127.0.0.0/8",
+  "169.254.0.0/16",
+  "172.16.0.0/12",
+  "192.0.0.0/24",
+  "192.168.0.0/16",
+  "198.18.0.0/15",
+  "224.0.0.0/3",
+];
+/** NAT64 and 6to4 addresses embed an IPv4 address, at this byte. */
+const EMBEDDING_NETWORKS = [["64:ff9b::/96", 12], ["2002::/16", 2]] as const;
 const DISABLED_CHECK_WARNINGS = {
   allow_http: "the connection may be without TLS",
   allow_private: "private addresses may be reached",
@@ -49,18 +56,13 @@ type Request = Omit<Probe, "method" | "status_codes" | "read_only"> & Partial<Pr
 
 /** Whether an IP address is outside the public Internet. */
 export function isPrivateAddress(address: string): boolean {
-  if (isIP(address) === 6) {
-    const short = new URL(`http://[${address.replace(/%.*/, "")}]`).hostname;
-    // Mapped, NAT64 and 6to4 addresses embed an IPv4 address. Other public addresses are in
-    // 2000::/3.
-    const inner = /^\[(?:::ffff:|64:ff9b::|2002:)(\w*):(\w*)/.exec(short);
-    if (inner === null) return !/^\[[23]\w{3}:/.test(short);
-    const halves = inner.slice(1).map((half) => parseInt(half || "0", 16));
-    return isPrivateAddress(halves.flatMap((half) => [half >> 8, half & 255]).join("."));
-  }
-  const list = new BlockList();
-  for (const [network, bits] of PRIVATE_NETWORKS) list.addSubnet(network, bits);
-  return list.check(address);
+  const ip = parsePeerIp(address);
+  if (ip === undefined) return true;
+  const isIn = (network: string): boolean => subnetContains(network, ip.toString());
+  if (ip.kind() === "ipv4") return PRIVATE_NETWORKS.some(isIn);
+  const [, at] = EMBEDDING_NETWORKS.find(([network]) => isIn(network)) ?? [];
+  if (at === undefined) return !isIn("2000::/3");
+  return isPrivateAddress(ip.toByteArray().slice(at, at + 4).join("."));
 }
 
 function refusePrivate(request: Request, url: URL, address: string): void {
@@ -86,7 +88,7 @@ export function checkRequest(host: Host, request: Request, url = new URL(request
       `Cannot request "${redactUrl(url.href)}": use https, or set allow_http for http`,
     );
   }
-  if (isIP(nameOf(url))) refusePrivate(request, url, nameOf(url));
+  if (isAddress(nameOf(url))) refusePrivate(request, url, nameOf(url));
 }
 
 /** Reads the system's CA bundle, so that the agent trusts the same CAs as curl on this host. */
@@ -111,9 +113,10 @@ async function dial(
   // Imported lazily: in the executable, a static import would slow the start of every subcommand.
   const client = await (isTls ? import("node:https") : import("node:http"));
   const tls = isTls && {
-    servername: isIP(nameOf(url)) ? "" : nameOf(url),
+    servername: isAddress(nameOf(url)) ? "" : nameOf(url),
     rejectUnauthorized: !request.insecure_skip_verify,
     ca: readSystemCas(),
+    highWaterMark: TLS_BUFFER_BYTES,
   };
   const isDirect = typeof way === "string";
   const isRelayed = !isDirect && !isTls;
