@@ -54,11 +54,13 @@ export async function run(options: Options): Promise<void> {
 interface InitOptions extends SetupOptions {
   readonly archon?: string;
   readonly jwtFile: string;
+  readonly credentialOut?: string;
   readonly reissue?: true;
   readonly setup?: true;
 }
 
-export async function init(options: InitOptions): Promise<void> {
+export async function init(given: InitOptions): Promise<void> {
+  const options = { ...given, jwtFile: given.credentialOut ?? given.jwtFile };
   const { archon: aid, jwtFile, setup, name, hostDomain, redis, kid } = options;
   if (!setup && (name ?? hostDomain ?? redis ?? kid) !== undefined) {
     throw usageError("--name, --host-domain, --redis and --kid need --setup");

@@ -25,6 +25,7 @@ export function keeperCommand(): Command {
       'new file to write the API token (JWT) of the operator to, or "-" for stdout',
       "archon.jwt",
     )
+    .option("--credential-out <file>", "another name for --jwt-file")
     .option("--reissue", "issue a new token for an existing operator who lost the old one")
     .option(
       "--setup",
