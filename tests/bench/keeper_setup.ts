@@ -8,12 +8,13 @@
  */
 
 import { strictEqual } from "node:assert";
+import { systemClock } from "../../base/clock.ts";
 import { hashOfToken } from "../../soulstack/keeper/hosts/registry.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { writeExecutable } from "../support/program.ts";
 import { runProgram } from "../support/run_program.ts";
-import { serviceFiles, soulDocument, until } from "../keeper/agents.ts";
+import { serviceFiles, soulDocument } from "../keeper/agents.ts";
 import type { Stack } from "../keeper/harness.ts";
 import { postRun, startKeeperProcess } from "../keeper/processes.ts";
 import { FILES } from "./keeper_peers.ts";
@@ -56,11 +57,10 @@ export async function timeFiles(
   return ms;
 }
 
-export function untilConnected({ sql }: Stack): Promise<unknown> {
-  return until(
-    "all agents have reported their facts",
-    async () => (await sql`select from souls where facts is null limit 1`).count === 0,
-  );
+export async function untilConnected({ sql }: Stack): Promise<void> {
+  const isMissing = async () =>
+    (await sql`select from souls where facts is null limit 1`).count > 0;
+  while (await isMissing()) await systemClock.sleep(25);
 }
 
 /** Starts the Keeper with the service `app`, which has the scenarios `files` and `idle`. */
@@ -96,8 +96,10 @@ export async function startBenchKeeper(stack: Stack, overrides: object = {}) {
     select unnest(${sids}::text[]), unnest(${
         sids.map(hashOfToken)
       }::text[]), now() + interval '1h'`;
+      // All agents share this process, so on a busy machine a handshake takes long.
       const [documentOf, left] = [
-        (sid: string) => soulDocument(stack, sid, [keeper.ports], { retry: {} }),
+        (sid: string) =>
+          soulDocument(stack, sid, [keeper.ports], { retry: { handshake_timeout: "2m" } }),
         sids.values(),
       ];
       await Promise.all(Array.from({ length: 16 }, async () => {
