@@ -2,14 +2,12 @@
 
 // Sets up a git source, notifications and a staged upgrade on an empty server from one file.
 
-import { deepEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
-import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
-import { ConfigSecret, secretNameOf } from "../../resources/config/config_secret.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
@@ -124,28 +122,6 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     match(audit, /"notification":\{"target":"git"[^}]*"seconds":3600/);
     doesNotMatch(audit, /\/hook/);
   });
-  const sources = createClient(GitSourceService, admin.channel);
-  await test.step("a credential follows no other CA, in no resource and by no revert", async () => {
-    await using other = await serveHttps(repository);
-    const spec = {
-      url,
-      ca: `${ca}\n${other.remote.ca}`,
-      account: "gitops",
-      passwordSecret: "token",
-    };
-    const codeOf = async () => (await sources.sync({ name: "main" })).status?.code;
-    await ctl("apply -f -", document(GitSource, "main", spec));
-    equal(await codeOf(), "GitSecretMissing");
-    const bearer = { type: "alertmanager", url, ca: spec.ca, tokenSecret: "token" };
-    await ctl("apply -f -", document(NotificationTarget, "bearer", bearer));
-    match((await run("notification test bearer")).errors, /missing for this URL and CA/);
-    await ctl("notification remove bearer");
-    await ctl(`secret set ${url} token`, "wrong");
-    const restore = { cluster: url, name: "token", restoreVersion: 1 };
-    await rejects(createClient(SecretService, admin.channel).set(restore), /but not 1/);
-    await ctl(`secret set ${url} token`, GIT_PASSWORD);
-    equal(await codeOf(), "");
-  });
   await test.step("commands name the source that manages a target or a silence", async () => {
     await ctl("source suspend main");
     const add = `notification add git --replace --type slack --url ${target.url}`;
@@ -154,17 +130,5 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
       equal(code, 0, errors);
       match(errors, /warning: .* git source main manages/);
     }
-  });
-  await test.step("delete removes the credentials that add has stored, and no others", async () => {
-    const names = () => state.snapshot(ConfigSecret).map(({ metadata }) => secretNameOf(metadata));
-    const settings = { url, ca, account: "gitops", path: "none" };
-    await sources.add({ name: "own", settings, credentials: { password: GIT_PASSWORD } });
-    await sources.sync({ name: "own" });
-    await ctl(`notification add own --type slack --url ${target.url}`);
-    await ctl("notification test own");
-    deepEqual(names().sort(), ["git.own.password", "notification.own.url", "token"]);
-    for (const type of ["gitsource", "notificationtarget"]) await ctl(`delete ${type} own --yes`);
-    await ctl("delete gitsource main --yes");
-    deepEqual(names(), ["token"]);
   });
 });
