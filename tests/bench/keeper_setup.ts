@@ -102,7 +102,7 @@ export async function startBenchKeeper(stack: Stack, overrides: object = {}) {
           soulDocument(stack, sid, [keeper.ports], { retry: { handshake_timeout: "2m" } }),
         sids.values(),
       ];
-      await Promise.all(Array.from({ length: 16 }, async () => {
+      await Promise.all(Array.from({ length: 4 }, async () => {
         for (const sid of left) await onboard(parseSoulConfig(documentOf(sid)), sid, sid);
       }));
       return sids.map(documentOf);
