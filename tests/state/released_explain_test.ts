@@ -10,7 +10,11 @@ import { releaseTest, run } from "./release.ts";
 await releaseTest("23b901b7", async (source) => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startEmptyCluster(cleanup);
-  const machines = [await site.add("control-planes"), await site.add("workers")];
+  const machines = [
+    await site.add("control-planes"),
+    await site.add("workers"),
+    await site.add("workers"),
+  ];
   await site.settled(() => machines.every((machine) => machine.view().isReady));
   await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {no-such-flag: x}}}", "workers");
   await site.stopped("workers", /kubelet is not/);
