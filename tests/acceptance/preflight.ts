@@ -3,7 +3,7 @@
 /** Checks the machines, versions and tools of a run before anything is changed. @module */
 
 import { formatError } from "../../base/errors.ts";
-import type { Clients } from "./clients.ts";
+import type { Clients, Resource } from "./clients.ts";
 import { isLeftOut, type Options } from "./options.ts";
 
 /** A row of `ctl machine list -o json`. */
@@ -140,6 +140,26 @@ function readFiles(paths: readonly string[]): Promise<string[]> {
   return Promise.all(paths.map((path) => Deno.readTextFile(path)));
 }
 
+/** Reads the site's patches from their files, or from the kept cluster when a run is resumed. */
+export async function readSitePatches(
+  { resume, patchFiles, controlPlanePatchFiles }: Options,
+  listPatches: () => Promise<readonly Resource<{ readonly data: string }>[]>,
+): Promise<Pick<TestPlan, "sitePatches" | "controlPlanePatches">> {
+  if (resume === undefined) {
+    return {
+      sitePatches: await readFiles(patchFiles),
+      controlPlanePatches: await readFiles(controlPlanePatchFiles),
+    };
+  }
+  const stored = (await listPatches())
+    .filter(({ metadata }) => metadata.id.endsWith(`-${resume}-site`))
+    .toSorted((a, b) => byVersion(a.metadata.id, b.metadata.id));
+  // The cluster's patches are numbered from 100, and those of the control planes from 200.
+  const numbered = (digit: string): string[] =>
+    stored.filter(({ metadata }) => metadata.id.startsWith(digit)).map(({ spec }) => spec.data);
+  return { sitePatches: numbered("1"), controlPlanePatches: numbered("2") };
+}
+
 /** Plans a run with read-only calls. */
 export async function planTest(clients: Clients, options: Options): Promise<TestPlan> {
   for (const tool of ["kubectl", "talosctl"] as const) {
@@ -155,7 +175,6 @@ export async function planTest(clients: Clients, options: Options): Promise<Test
     workers: machines.slice(controlPlaneCount),
     diskEncryption: options.diskEncryption,
     ...await chooseVersions(clients, options, machines[0]?.talos ?? ""),
-    sitePatches: await readFiles(options.patchFiles),
-    controlPlanePatches: await readFiles(options.controlPlanePatchFiles),
+    ...await readSitePatches(options, () => clients.get("configpatches")),
   };
 }

@@ -3,7 +3,7 @@
 
 import { deepStrictEqual, throws } from "node:assert/strict";
 import { parseOptions } from "./options.ts";
-import { type Machine, selectMachines } from "./preflight.ts";
+import { type Machine, readSitePatches, selectMachines } from "./preflight.ts";
 
 function machine(name: string, uuid: string, cluster = "", status = "maintenance"): Machine {
   return { name, uuid, cluster, status, talos: "v1.13.9", address: "192.0.2.1" };
@@ -40,6 +40,17 @@ Deno.test("only a cluster of the suite is resumed, and only with all of its mach
 Deno.test("--patch is refused with --resume, where it would have no effect", () => {
   const args = ["--endpoint=x", "--machines=a,b,c,d,e", "--resume=acceptance-1", "--patch=p.yaml"];
   throws(() => parseOptions(args), /leave it out with --resume/);
+});
+
+Deno.test("a resumed run has the site's patches of its cluster, which `reuse` needs", async () => {
+  const ids = ["101-acceptance-1-site", "200-acceptance-1-site", "100-acceptance-1-site"];
+  const stored = [...ids, "100-acceptance-2-site", "500-acceptance-1-bad-api"]
+    .map((id) => ({ metadata: { id }, spec: { data: `# ${id}` } }));
+  const options = parseOptions(["--endpoint=x", "--machines=a", "--resume=acceptance-1"]);
+  deepStrictEqual(await readSitePatches(options, () => Promise.resolve(stored)), {
+    sitePatches: ["# 100-acceptance-1-site", "# 101-acceptance-1-site"],
+    controlPlanePatches: ["# 200-acceptance-1-site"],
+  });
 });
 
 Deno.test("--machines takes commas, blanks, separate words and any letter case", () => {
