@@ -69,7 +69,7 @@ export const ListUsesReplySchema: GenMessage<ListUsesReply> = /*@__PURE__*/
  */
 export type AddressUse = Message<"batuta.AddressUse"> & {
   /**
-   * One of: config, join, image, kms, setting, provider, client.
+   * One of: config, join, image, kms, setting, userdata, provider, client.
    *
    * @generated from field: string kind = 1;
    */

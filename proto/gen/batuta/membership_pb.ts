@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/membership.proto.
  */
 export const file_batuta_membership: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIqUBChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJIlsKDkV0Y2RSb3N0ZXJTcGVjEikKB21lbWJlcnMYASADKAsyGC5iYXR1dGEuRXRjZFJvc3Rlck1lbWJlchINCgVlcnJvchgCIAEoCRIPCgdyZW1vdmVkGAMgAygJIskBChBFdGNkUm9zdGVyTWVtYmVyEgoKAmlkGAEgASgJEhAKCGhvc3RuYW1lGAIgASgJEhIKCmlzX2xlYXJuZXIYAyABKAgSDwoHbWFjaGluZRgEIAEoCRIxCg1tYWNoaW5lX3NpbmNlGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtzdHJheV9zaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAcgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIqUBChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJIlsKDkV0Y2RSb3N0ZXJTcGVjEikKB21lbWJlcnMYASADKAsyGC5iYXR1dGEuRXRjZFJvc3Rlck1lbWJlchINCgVlcnJvchgCIAEoCRIPCgdyZW1vdmVkGAMgAygJIskBChBFdGNkUm9zdGVyTWVtYmVyEgoKAmlkGAEgASgJEhAKCGhvc3RuYW1lGAIgASgJEhIKCmlzX2xlYXJuZXIYAyABKAgSDwoHbWFjaGluZRgEIAEoCRIxCg1tYWNoaW5lX3NpbmNlGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtzdHJheV9zaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAcgASgJIukBChVNYWNoaW5lQXNzaWdubWVudFNwZWMSDwoHY2x1c3RlchgBIAEoCRISCgptZW1iZXJzaGlwGAIgASgJEj8KCXZhcmlhYmxlcxgDIAMoCzIsLmJhdHV0YS5NYWNoaW5lQXNzaWdubWVudFNwZWMuVmFyaWFibGVzRW50cnkSEwoLaXNfcHJvdmlkZWQYBCABKAgSDgoGcmVhc29uGAUgASgJEhMKC3JlYXNvbl9jb2RlGAYgASgJGjAKDlZhcmlhYmxlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFiBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * The difference between the desired and the actual machines of a machine set.
@@ -174,4 +174,56 @@ export type EtcdRosterMember = Message<"batuta.EtcdRosterMember"> & {
  */
 export const EtcdRosterMemberSchema: GenMessage<EtcdRosterMember> = /*@__PURE__*/
   messageDesc(file_batuta_membership, 2);
+
+/**
+ * The values of a machine's variables that come from a host name pattern or an address pool.
+ *
+ * @generated from message batuta.MachineAssignmentSpec
+ */
+export type MachineAssignmentSpec = Message<"batuta.MachineAssignmentSpec"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * Identifies the machine's stay in that cluster.
+   *
+   * @generated from field: string membership = 2;
+   */
+  membership: string;
+
+  /**
+   * By name. An address includes its prefix length.
+   *
+   * @generated from field: map<string, string> variables = 3;
+   */
+  variables: { [key: string]: string };
+
+  /**
+   * An infrastructure provider destroys the machine when it leaves.
+   *
+   * @generated from field: bool is_provided = 4;
+   */
+  isProvided: boolean;
+
+  /**
+   * Why a variable has no value yet.
+   *
+   * @generated from field: string reason = 5;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: string reason_code = 6;
+   */
+  reasonCode: string;
+};
+
+/**
+ * Describes the message batuta.MachineAssignmentSpec.
+ * Use `create(MachineAssignmentSpecSchema)` to create a new message.
+ */
+export const MachineAssignmentSpecSchema: GenMessage<MachineAssignmentSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_membership, 3);
 

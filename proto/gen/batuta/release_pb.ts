@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/release.proto.
  */
 export const file_batuta_release: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSIqChVLdWJlcm5ldGVzUmVsZWFzZVNwZWMSEQoJd2l0aGRyYXduGAEgASgIIl8KGUt1YmVybmV0ZXNSZWxlYXNlTGlzdFNwZWMSDgoGc291cmNlGAEgASgJEhAKCHZlcnNpb25zGAIgAygJEhEKCWxpc3RlZF9tcxgDIAEoARINCgVlcnJvchgEIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * The newer versions that the server offers for a cluster, and the state of its release channel.
@@ -169,4 +169,65 @@ export type ComponentReleases = Message<"batuta.ComponentReleases"> & {
  */
 export const ComponentReleasesSchema: GenMessage<ComponentReleases> = /*@__PURE__*/
   messageDesc(file_batuta_release, 1);
+
+/**
+ * An Admin's decision about one Kubernetes version.
+ *
+ * @generated from message batuta.KubernetesReleaseSpec
+ */
+export type KubernetesReleaseSpec = Message<"batuta.KubernetesReleaseSpec"> & {
+  /**
+   * The version is not offered, even if the configuration or the registry has it.
+   *
+   * @generated from field: bool withdrawn = 1;
+   */
+  withdrawn: boolean;
+};
+
+/**
+ * Describes the message batuta.KubernetesReleaseSpec.
+ * Use `create(KubernetesReleaseSpecSchema)` to create a new message.
+ */
+export const KubernetesReleaseSpecSchema: GenMessage<KubernetesReleaseSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_release, 2);
+
+/**
+ * The Kubernetes releases that a registry has.
+ *
+ * @generated from message batuta.KubernetesReleaseListSpec
+ */
+export type KubernetesReleaseListSpec = Message<"batuta.KubernetesReleaseListSpec"> & {
+  /**
+   * The repositories that were asked.
+   *
+   * @generated from field: string source = 1;
+   */
+  source: string;
+
+  /**
+   * @generated from field: repeated string versions = 2;
+   */
+  versions: string[];
+
+  /**
+   * When the list was last read successfully.
+   *
+   * @generated from field: double listed_ms = 3;
+   */
+  listedMs: number;
+
+  /**
+   * Why the last attempt failed; empty if it succeeded.
+   *
+   * @generated from field: string error = 4;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message batuta.KubernetesReleaseListSpec.
+ * Use `create(KubernetesReleaseListSpecSchema)` to create a new message.
+ */
+export const KubernetesReleaseListSpecSchema: GenMessage<KubernetesReleaseListSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_release, 3);
 
