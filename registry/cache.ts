@@ -160,6 +160,9 @@ export class PullThroughCache {
     },
   ): Promise<FetchedManifest> {
     const { directory } = this.#options;
+    const isCurrent = cached !== undefined &&
+      await this.#origins.digestOfTag(at, wanted, signal) === cached.descriptor.digest;
+    if (isCurrent) return cached;
     const fetched = await this.#origins.manifest(at, wanted, signal);
     const { descriptor, bytes } = fetched;
     const { digest, size } = descriptor;

@@ -37,6 +37,10 @@ export interface FetchedManifest {
 /** Pulls from registries. Methods throw as {@linkcode requireSuccess} does. */
 export interface Origins {
   manifest(at: Repository, tagOrDigest: string, signal: AbortSignal): Promise<FetchedManifest>;
+  /** Asks with HEAD, which Docker Hub does not meter; `undefined` if the registry does not tell. */
+  digestOfTag(at: Repository, tag: string, signal: AbortSignal): Promise<string | undefined>;
+  /** Lists all pages. */
+  tags(at: Repository, signal: AbortSignal): Promise<string[]>;
   blobSize(at: Repository, digest: string, signal: AbortSignal): Promise<number>;
   /** Requests a blob. The caller checks the status and the digest. */
   blob(at: Repository, digest: string, headers: HeaderMap, signal: AbortSignal): Promise<Response>;
@@ -46,6 +50,13 @@ const MAX_REDIRECTS = 5;
 const MAX_TOKENS = 1000;
 /** Long, because an image factory builds an installer when its manifest is first requested. */
 const MANIFEST_TIMEOUT_MS = 600_000;
+const MAX_TAG_PAGES = 100;
+const MAX_TAGS = 100_000;
+/** Google's registries add the details of every manifest to a list of tags. */
+const MAX_TAG_PAGE_BYTES = 16 << 20;
+/** How registries refuse a HEAD request although they answer GET, as ECR Public does for blobs. */
+const HEAD_REFUSALS = [400, 401, 403, 405, 501];
+const TAGS = z.object({ tags: z.array(z.string()).nullish() });
 const TOKEN = z.object({ token: z.string(), access_token: z.string() }).partial();
 
 /** A URL without its query, which may contain a signature. */
@@ -118,10 +129,13 @@ export async function requireSuccess(response: Response): Promise<Response> {
 }
 
 /** Reads a small response body. A broken connection is `unavailable`. */
-export async function readSmallBody(response: Response): Promise<Uint8Array<ArrayBuffer>> {
+export async function readSmallBody(
+  response: Response,
+  maxBytes = MAX_MANIFEST_BYTES,
+): Promise<Uint8Array<ArrayBuffer>> {
   const { body, url } = await requireSuccess(response);
   try {
-    return await readAtMost(body, MAX_MANIFEST_BYTES, `The response of ${shown(url)}`);
+    return await readAtMost(body, maxBytes, `The response of ${shown(url)}`);
   } catch (cause) {
     if (cause instanceof CodedError) throw cause;
     throw new CodedError("unavailable", `Cannot read the response of ${shown(url)}`, { cause });
@@ -149,6 +163,24 @@ async function authorize(
   return `Bearer ${token ?? access_token ?? ""}`;
 }
 
+/** Takes only the query of a `Link` header, so that a page cannot lead to another server. */
+async function listTags(fetchPage: (query: string) => Promise<Response>): Promise<string[]> {
+  let [tags, query] = [[] as string[], "?n=1000"];
+  for (let page = 0; page < MAX_TAG_PAGES; page++) {
+    const response = await fetchPage(query);
+    const bytes = await readSmallBody(response, MAX_TAG_PAGE_BYTES);
+    tags = tags.concat(parseJson(TAGS, bytes, `The tags of ${shown(response.url)}`).tags ?? []);
+    if (tags.length > MAX_TAGS) break;
+    const next = (response.headers.get("link") ?? "").split(",").find((each) =>
+      /rel="?next/i.test(each)
+    );
+    if (next === undefined) return tags;
+    query = /\?[^>#]*/.exec(next)?.[0] ?? "";
+  }
+  const limit = `${MAX_TAG_PAGES} pages or ${MAX_TAGS} tags`;
+  throw new CodedError("resourceExhausted", `The list of tags has more than ${limit}`);
+}
+
 /** Creates a client. `endpointOf` gives the endpoint of a registry's host. */
 export function connectOrigins(endpointOf: (host: string) => Endpoint): Origins {
   const tokens = new Map<string, string>();
@@ -158,8 +190,9 @@ export function connectOrigins(endpointOf: (host: string) => Endpoint): Origins 
     { headers = {}, ...init }: Parameters<typeof request>[1],
   ): Promise<Response> => {
     const endpoint = endpointOf(at.host);
-    const query = endpoint.isMirror ? `?ns=${encodeURIComponent(at.host)}` : "";
-    const url = `${endpoint.url}/v2/${at.name}/${path}${query}`;
+    const target = new URL(`${endpoint.url}/v2/${at.name}/${path}`);
+    if (endpoint.isMirror) target.searchParams.set("ns", at.host);
+    const url = target.href;
     const key = `${at.host}/${at.name}`;
     const sendWith = (authorization: string | undefined) =>
       request(url, { ...init, headers: { ...headers, ...authorization && { authorization } } });
@@ -189,8 +222,18 @@ export function connectOrigins(endpointOf: (host: string) => Endpoint): Origins 
       const message = `${at.host} sent a manifest with the digest ${descriptor.digest}`;
       throw new CodedError("dataLoss", `${message} instead of ${expected}`);
     },
+    digestOfTag: async (at, tag, signal) => {
+      const headers = { accept: MANIFEST_TYPES.join(", ") };
+      const response = await send(at, `manifests/${tag}`, { method: "HEAD", headers, signal });
+      if (HEAD_REFUSALS.includes(response.status)) return undefined;
+      return (await requireSuccess(response)).headers.get("docker-content-digest") ?? undefined;
+    },
+    tags: (at, signal) => listTags((query) => send(at, `tags/list${query}`, { signal })),
     blobSize: async (at, digest, signal) => {
-      const response = await send(at, `blobs/${digest}`, { method: "HEAD", signal });
+      let response = await send(at, `blobs/${digest}`, { method: "HEAD", signal });
+      if (HEAD_REFUSALS.includes(response.status)) {
+        response = await send(at, `blobs/${digest}`, { signal });
+      }
       await (await requireSuccess(response)).body?.cancel();
       const length = response.headers.get("content-length") ?? "";
       if (/^\d{1,15}$/.test(length)) return Number(length);

@@ -155,3 +155,26 @@ Deno.test("the cache stays within its limit, and deletes the least recently used
     [digestOf(blob(1)), digestOf(blob(3))].sort(),
   );
 });
+
+Deno.test("the cache revalidates a tag with HEAD", async () => {
+  await using site = await setUp();
+  const digest = site.origin.push("other:1", { amd64: LAYER });
+  site.origin.manifestRequests.length = 0;
+  for (let count = 0; count < 3; count++) {
+    strictEqual(digestOf((await site.get("other/manifests/1?ns=cached.io")).bytes), digest);
+  }
+  deepStrictEqual(site.origin.manifestRequests, ["GET", "HEAD", "HEAD"]);
+});
+
+Deno.test("the cache pulls from a registry that refuses HEAD for blobs", async () => {
+  await using site = await setUp();
+  const layer = LAYER.toReversed();
+  site.origin.push("other:1", { amd64: layer });
+  site.origin.refusesHead = true;
+  const digest = digestOf(layer);
+  strictEqual(
+    await site.cache.blobSize({ host: "cached.io", name: "other" }, digest),
+    layer.length,
+  );
+  strictEqual(digestOf((await site.get(`other/blobs/${digest}?ns=cached.io`)).bytes), digest);
+});

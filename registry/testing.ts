@@ -26,7 +26,11 @@ export interface TestOrigin extends AsyncDisposable {
   readonly downloads: string[];
   /** Whether the storage host has ever received credentials. */
   readonly hasLeaked: boolean;
+  /** The methods of the authorized requests for manifests. */
+  readonly manifestRequests: string[];
   isDown: boolean;
+  /** Answers HEAD for a blob with 401, as ECR Public does. */
+  refusesHead: boolean;
   /** Changes the body of a blob's download. */
   tamper: (bytes: Bytes, digest: string) => Bytes | ReadableStream<Uint8Array>;
   /** Adds an image with one layer for each architecture, and returns the digest of its index. */
@@ -84,26 +88,41 @@ export function startOrigin(credentials?: string): TestOrigin {
     const body = origin.tamper(all.slice(start), digest);
     return new Response(body, range === "" ? {} : { status: 206, headers: partial });
   });
-  const api = listen(({ headers }, { pathname, searchParams, origin: own }) => {
+  const api = listen(({ method, headers }, { pathname, searchParams, origin: own }) => {
     const authorization = headers.get("authorization");
     if (origin.isDown) return status(503);
     if (pathname === "/token") {
       const isKnown = credentials === undefined || authorization === `Basic ${credentials}`;
       return isKnown ? Response.json({ token: searchParams.get("scope") }) : status(401);
     }
-    const [, name, kind, id = ""] = /^\/v2\/(.+)\/(manifests|blobs)\/(.+)$/.exec(pathname) ?? [];
+    const [, name, kind, id = ""] = /^\/v2\/(.+)\/(manifests|blobs|tags)\/(.+)$/.exec(pathname) ??
+      [];
     if (authorization !== `Bearer repository:${name}:pull`) {
       return status(401, { "www-authenticate": `Bearer realm="${own}/token",service="test"` });
     }
+    if (kind === "tags") {
+      const rest = [...tags.keys()].flatMap((key) => key.split(`${name}:`)[1] ?? []).sort()
+        .filter((tag) => tag > (searchParams.get("last") ?? ""));
+      const link = `</v2/${name}/tags/list?last=${rest[1]}&n=2>; rel="next"`;
+      return Response.json(
+        { tags: rest.slice(0, 2) },
+        rest.length > 2 ? { headers: { link } } : {},
+      );
+    }
+    if (kind === "blobs" && method === "HEAD" && origin.refusesHead) return status(401);
     if (kind === "blobs") return status(307, { location: `${storage.url}/${id}?signature=secret` });
     const bytes = contents.get(tags.get(`${name}:${id}`) ?? id);
-    return bytes === undefined ? status(404) : new Response(bytes);
+    origin.manifestRequests.push(method);
+    if (bytes === undefined) return status(404);
+    return new Response(bytes, { headers: { "docker-content-digest": digestOf(bytes) } });
   });
   const origin = {
     url: api.url,
     downloads: [] as string[],
     hasLeaked: false,
+    manifestRequests: [] as string[],
     isDown: false,
+    refusesHead: false,
     tamper: ((bytes) => bytes) as TestOrigin["tamper"],
     push: (nameAndTag: string, layers: Readonly<Record<string, Bytes>>) => {
       const digest = addImage(contents, layers);
