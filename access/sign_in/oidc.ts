@@ -125,7 +125,7 @@ export function createOidcProvider(
           new URL(`${url}${CALLBACK}?${answer}`),
           checks,
         );
-        const claims: Claims = tokens.claims() ?? {};
+        const claims = withEntraVerification(tokens.claims() ?? {});
         // Many providers keep the ID token small and return the other claims from the userinfo
         // endpoint.
         const isWhole = ["email", "email_verified", ...settings.labelClaims].every((name) =>
@@ -159,6 +159,12 @@ export function createOidcProvider(
   };
 }
 
+/** Entra ID sends no `email_verified`. Its claim `xms_edov` says that the domain's owner is verified. */
+function withEntraVerification(claims: Claims): Claims {
+  if (!("email" in claims && "xms_edov" in claims) || "email_verified" in claims) return claims;
+  return { ...claims, email_verified: /^(?:true|1)$/i.test(String(claims.xms_edov)) };
+}
+
 function assertionOf(claims: Claims, settings: OidcSettings): Assertion {
   const { iss, sub, email, email_verified: verified } = claims;
   if (typeof email !== "string") {
@@ -172,7 +178,8 @@ function assertionOf(claims: Claims, settings: OidcSettings): Assertion {
     throw new CodedError(
       "permissionDenied",
       `The identity provider has not verified "${email}": verify it there; ` +
-        "if the provider never sends email_verified, set auth.oidc.allowUnverifiedEmail",
+        "in Entra ID, add the optional claim xms_edov to the ID token; " +
+        "if another provider never sends email_verified, set auth.oidc.allowUnverifiedEmail",
     );
   }
   const labels = settings.labelClaims.flatMap((claim) =>

@@ -87,6 +87,19 @@ Deno.test("OIDC creates a user only for a verified address, with the role of a g
   }
 });
 
+Deno.test("OIDC takes Entra ID's xms_edov in place of email_verified", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const createUsers = { domains: ["example.org"] };
+  const { server, desk } = await startWithProvider(cleanup, { hasFullIdToken: true, createUsers });
+  using ann = new TestBrowser(server);
+  for (const more of [{}, { xms_edov: false }, { xms_edov: true, email_verified: false }]) {
+    desk.claims = { sub: "1", email: ANN, ...more };
+    match(await signIn(ann), /has not verified.*xms_edov/);
+  }
+  desk.claims = { sub: "1", email: ANN, xms_edov: true };
+  strictEqual(await signIn(ann), `${ANN} None`);
+});
+
 Deno.test("OIDC accepts a callback once, and only for the browser and login that started it", async () => {
   await using cleanup = new AsyncDisposableStack();
   const { server, desk } = await startWithProvider(cleanup, {

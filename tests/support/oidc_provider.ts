@@ -24,7 +24,7 @@ export const ANN_CLAIMS = { sub: "1", email: ANN, email_verified: true };
  */
 export async function startWithProvider(
   cleanup: AsyncDisposableStack,
-  { localAccounts = true, secret = SECRET, createUsers, ...settings }: Readonly<
+  { localAccounts = true, secret = SECRET, createUsers, hasFullIdToken, ...settings }: Readonly<
     Record<string, unknown>
   > = {},
 ) {
@@ -48,7 +48,8 @@ export async function startWithProvider(
     }],
     jwks: { keys: [privateKey.export({ format: "jwk" })] },
     pkce: { required: () => true },
-    claims: { email: ["email", "email_verified"], groups: ["groups"] },
+    claims: { email: ["email", "email_verified", "xms_edov"], groups: ["groups"] },
+    conformIdTokenClaims: !hasFullIdToken,
     features: { devInteractions: { enabled: false } },
     ttl: { Interaction: 600, Session: 600, Grant: 600, AccessToken: 600, IdToken: 600 },
     findAccount: (_: unknown, accountId: string) => ({ accountId, claims: () => desk.claims }),
