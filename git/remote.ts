@@ -48,8 +48,8 @@ function invalidUrl(rule: string): CodedError {
 
 function sshUrl(user: string, host: string, port: number, path: string): GitUrl {
   // The path becomes an argument of a command on the git server.
-  if (!/^[\w/~.][\w/~.+@= -]*$/.test(path) || path === "/") {
-    throw invalidUrl('needs a path of letters, digits, spaces and "/~._+@=-"');
+  if (!/^[\w/~.][\w/~.+@=% -]*$/.test(path) || path === "/") {
+    throw invalidUrl('needs a path of letters, digits, spaces and "/~._+@=%-"');
   }
   return { scheme: "ssh", user, host: host.replace(/^\[(.*)\]$/, "$1"), port, path };
 }
@@ -63,13 +63,21 @@ export function parseGitUrl(text: string): GitUrl {
     throw invalidUrl("must be https://HOST/PATH, ssh://USER@HOST/PATH or USER@HOST:PATH");
   }
   if (url.search !== "" || url.hash !== "") throw invalidUrl('must not contain "?" or "#"');
+  // The clone URL of Azure DevOps repeats the organization as a user name.
+  if (url.hostname === "dev.azure.com" && url.username === url.pathname.split("/")[1]) {
+    url.username = "";
+  }
   if (url.password !== "" || url.protocol === "https:" && url.username !== "") {
     throw invalidUrl("must not contain credentials; pass them separately");
   }
   if (url.protocol === "https:") {
     return { scheme: "https", href: url.origin + url.pathname.replace(/\/$/, "") };
   }
-  const remotePath = url.pathname.replaceAll("%20", " ").replace(/^\/~/, "~");
+  // Like git, decode the path of a URL, but send that of the short form as it is.
+  const remotePath = url.pathname.replace(
+    /%([0-7][\da-f])/gi,
+    (_, code) => String.fromCharCode(parseInt(code, 16)),
+  ).replace(/^\/~/, "~");
   return sshUrl(url.username || "git", url.hostname, Number(url.port || 22), remotePath);
 }
 

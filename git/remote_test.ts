@@ -9,6 +9,11 @@ Deno.test("parseGitUrl accepts the forms that git hosts show", () => {
     "HTTPS://Git.test:8443/a/b.git/": { scheme: "https", href: "https://git.test:8443/a/b.git" },
     "git@git.test:a/b.git": { ...ssh, path: "a/b.git" },
     "ssh://git.test/~/my%20repo": { ...ssh, path: "~/my repo" },
+    "git@git.test:v3/org/My%20Project/repo": { ...ssh, path: "v3/org/My%20Project/repo" },
+    "https://org@dev.azure.com/org/My%20Project/_git/a": {
+      scheme: "https",
+      href: "https://dev.azure.com/org/My%20Project/_git/a",
+    },
     "ssh://ci@[::1]:2222/a.git": { ...ssh, user: "ci", host: "::1", port: 2222, path: "/a.git" },
   };
   for (const [text, parsed] of Object.entries(rows)) deepStrictEqual(parseGitUrl(text), parsed);
@@ -26,6 +31,8 @@ Deno.test("parseGitUrl refuses other transports, commands and credentials, and s
       "git@git.test:a'; echo hunter2'",
       "git@git.test:--hunter2",
       "ssh://git.test/",
+      "ssh://git.test/a%27hunter2",
+      "https://hunter2@dev.azure.com/org/a/_git/a",
     ]
   ) {
     throws(() => parseGitUrl(text), (error: Error) => {
