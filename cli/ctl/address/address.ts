@@ -43,6 +43,13 @@ export async function runAddressStatus(
     wide: [],
     empty: `Nothing uses another address than ${machineApiUrl} and ${apiUrl}`,
   });
+  if (uses.some(({ kind }) => kind === "userdata")) {
+    console.error(
+      "batuta: the server cannot read user data; if that of a listed machine has a SideroLinkConfig, " +
+        'replace it with the output of "batuta ctl jointoken machine-config", or the machine calls ' +
+        "the former address after a reset",
+    );
+  }
   const advice = Object.entries(MACHINE_ADVICE)
     .filter(([kind]) => uses.some((use) => use.kind === kind))
     .map(([kind, text]) => `\n  ${kind}: ${text}`);

@@ -11,8 +11,10 @@ import {
   ANNOTATION_JOINED_AT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST_SET,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { TalosKernelCmdline } from "../../../resources/talos_cache/runtime.ts";
 import { stringsOf } from "../../../talos/config/adoption/findings.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
@@ -29,9 +31,9 @@ export interface MachineUse {
   /**
    * `config`: its SideroLinkConfig. `join`: its last join request. `image`: its kernel arguments.
    * `kms`: the same, and it needs them to unlock its disk. `setting`: another part of its
-   * configuration.
+   * configuration. `userdata`: possibly its user data, which the server cannot read.
    */
-  readonly kind: "config" | "join" | "image" | "kms" | "setting";
+  readonly kind: "config" | "join" | "image" | "kms" | "setting" | "userdata";
   readonly name: string;
   readonly cluster: string;
   /** Empty if it is not known. */
@@ -56,6 +58,17 @@ function imageUrlOf(state: StateView, id: string): string | undefined {
   const args = running?.spec.cmdline ?? runningSchematicOf(state, id);
   const url = /(?:^|[\s"'])siderolink\.api=([^\s"']+)/.exec(args)?.[1];
   return url && plainJoinUrl(url);
+}
+
+/** Where a machine loads a configuration from after a reset, which overrides its kernel arguments. */
+function userDataSourceOf(state: StateView, id: string): string | undefined {
+  const status = peekResource(state, MachineStatus, id);
+  // A provider destroys its machine instead of reusing it.
+  if (LABEL_MACHINE_REQUEST_SET in (status?.metadata.labels ?? {})) return undefined;
+  const [running] = listResources(state, TalosKernelCmdline, { [LABEL_CACHED_MACHINE]: id });
+  if (/(?:^|\s)talos\.config=(?!none\b)/.test(running?.spec.cmdline ?? "")) return "talos.config";
+  const platform = status?.spec.platformMetadata?.platform;
+  return platform && platform !== "metal" ? platform : undefined;
 }
 
 function* usesInConfig(config: string, [own = "", ...former]: readonly string[]): Generator<Use> {
@@ -90,6 +103,9 @@ function* usesOf(state: StateView, id: string, config: string, urls: readonly st
     const address = former.find((url) => addressOf(url) === addressOf(joinedAt)) ?? "";
     yield { kind: "join", address } satisfies Use;
   }
+  // A machine without a configuration shows the URL of its user data when it joins.
+  const detail = former.length > 0 && config !== "" ? userDataSourceOf(state, id) : undefined;
+  if (detail !== undefined) yield { kind: "userdata", address: "", detail } satisfies Use;
 }
 
 /** Checks all registered machines, also those that are disconnected. */
@@ -101,7 +117,8 @@ export async function findMachineUses(state: StateView, settings: JoinUrls): Pro
     const name = nameOfMachine(state, id);
     const cluster = applied?.metadata.labels[LABEL_CLUSTER] ?? "";
     for (const use of usesOf(state, id, applied?.spec.redactedCurrentMachineConfig ?? "", urls)) {
-      const served = ["join", "setting"].includes(use.kind) || urls.includes(use.address);
+      const served = ["join", "setting", "userdata"].includes(use.kind) ||
+        urls.includes(use.address);
       uses.push({ detail: "", ...use, name, cluster, served });
     }
     await slicer.pause();
