@@ -40,6 +40,7 @@ import { ImagePullStatus } from "./kubernetes/image_pull_status.ts";
 import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesManifestGroupStatus } from "./kubernetes/kubernetes_manifest_group_status.ts";
 import { KubernetesNodeAuditResult } from "./kubernetes/kubernetes_node_audit_result.ts";
+import { KubernetesRelease, KubernetesReleaseList } from "./kubernetes/kubernetes_release.ts";
 import { KubernetesRollout } from "./kubernetes/kubernetes_rollout.ts";
 import { KubernetesServices } from "./kubernetes/kubernetes_services.ts";
 import { KubernetesSession } from "./kubernetes/kubernetes_session.ts";
@@ -323,6 +324,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   OfferedTalosVersion,
   ClusterReleaseStatus,
   KubernetesVersion,
+  KubernetesRelease,
+  KubernetesReleaseList,
   MachineExtensionsStatus,
   MachineExtensions,
   KernelArgsStatus,

@@ -17,6 +17,7 @@ import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules
 import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
 import { gitSourceRules } from "./git_sources/git_source_rules.ts";
 import { manifestGroupRules } from "./kubernetes/manifest_group_rules.ts";
+import { kubernetesReleaseRules } from "./kubernetes/release_rules.ts";
 import { grpcTunnelConfigRules } from "./link/grpc_tunnel_config_rules.ts";
 import { defaultJoinTokenRules, joinTokenRules } from "./link/join_token_rules.ts";
 import { machineReadmissionRules } from "./link/machine_readmission_rules.ts";
@@ -63,6 +64,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   machineSetNodeRules,
   nodeForceDestroyRequestRules,
   manifestGroupRules,
+  kubernetesReleaseRules,
   configPatchRules,
   extensionsRules,
   kernelArgsRules,

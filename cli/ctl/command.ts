@@ -25,6 +25,7 @@ import { joinTokenCommand } from "./join_token/command.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kubeconfig/command.ts";
 import { loginCommand, logoutCommand } from "./login/command.ts";
 import { logsCommand, machineCommand } from "./machine/command.ts";
+import { kubernetesReleaseCommand } from "./kubernetes_release.ts";
 import { mediaCommand } from "./media.ts";
 import { serverCommand, yesOption } from "./options.ts";
 import { notificationCommand } from "./notifications/command.ts";
@@ -82,6 +83,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   machine: machineCommand,
   disk: diskCommand,
   media: mediaCommand,
+  "kubernetes-release": kubernetesReleaseCommand,
   site: siteCommands,
   netboot: siteCommands,
   support: supportCommand,

@@ -113,6 +113,10 @@ machineStore:
 
 ${imagesText(settings)}
 
+# New Kubernetes releases are offered when the registry has their images. Turn it off without Internet.
+kubernetesReleases:
+  discover: true
+
 # The location of all backups, of the clusters' etcd and of the server itself.
 etcdBackup:
   folder: ${scalar(layout.backups)}

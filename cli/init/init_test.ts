@@ -55,6 +55,7 @@ Deno.test("renderConfig() writes a valid configuration for each choice", () => {
   ok(plain.auth.enabled && !plain.acme.enabled);
   strictEqual(plain.state.key.credential, "state-key");
   strictEqual(plain.etcdBackup.folder, "/var/lib/batuta/backups");
+  ok(plain.kubernetesReleases.discover);
   strictEqual(plain.factoryUrls.base, "https://factory.talos.dev");
   const alt = configOf({ distribution: "alt" });
   strictEqual(alt.talosVersions[0]?.talos, "1.12.10");

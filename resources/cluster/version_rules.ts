@@ -2,13 +2,15 @@
 
 /** Validates the Talos and Kubernetes versions in a Cluster spec. @module */
 
+import { listedNames } from "../../base/words.ts";
 import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
 import { isOlderRelease, parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { howToOffer } from "../kubernetes/kubernetes_release.ts";
 import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
-import { talosOf } from "../talos/compatibility.ts";
+import { talosOf, whyNoKubernetesOn } from "../talos/compatibility.ts";
 import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { ClusterConfigVersion } from "./cluster_config_version.ts";
@@ -16,6 +18,8 @@ import { ClusterMachine } from "./cluster_machine.ts";
 import { whyNoKubernetesChange, whyNoTalosChange } from "./version_change.ts";
 
 type ClusterChange = Change<typeof ClusterSpecSchema>;
+
+const MAX_LISTED = 20;
 
 /** Refuses versions that are not offered, are incompatible, or have no valid upgrade path. */
 export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
@@ -65,9 +69,12 @@ function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext)
   }
   const { compatibleKubernetesVersions: compatible } = offered.spec;
   if (!compatible.includes(kubernetesVersion)) {
-    const rule = `is not supported by Talos ${talosVersion}, which supports ${
-      compatible.join(", ")
-    }`;
+    const known = listedNames(compatible.toReversed(), MAX_LISTED);
+    const rule = whyNoKubernetesOn(talosOf(offered), kubernetesVersion) === undefined
+      ? `is not offered with Talos ${talosVersion} (available: ${known}); ${
+        howToOffer(kubernetesVersion)
+      }`
+      : `is not supported by Talos ${talosVersion}, which supports ${known}`;
     refuse("spec.kubernetesVersion", rule, kubernetesVersion);
   }
   checkDowngrade(change, offered, refuse, context);

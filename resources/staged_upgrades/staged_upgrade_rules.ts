@@ -4,6 +4,7 @@
 
 import { sh } from "../../base/shell.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
+import { howToOffer } from "../kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import {
   MAX_CLUSTERS,
@@ -66,7 +67,12 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
   const isOffered = (field: "talosVersion" | "kubernetesVersion", all: string[], scope = "") => {
     if (settings[field] === "" || all.includes(settings[field])) return true;
     const known = [...new Set(all)].join(", ");
-    refuse(`spec.${field}`, `is not offered${scope}; available versions: ${known}`, spec[field]);
+    const advice = field === "kubernetesVersion" ? `; ${howToOffer(settings[field])}` : "";
+    refuse(
+      `spec.${field}`,
+      `is not offered${scope}; available versions: ${known}${advice}`,
+      spec[field],
+    );
   };
   const [offers, { talosVersion }] = [list(OfferedTalosVersion), settings];
   if (!isOffered("talosVersion", offers.map(({ metadata }) => metadata.id))) return;

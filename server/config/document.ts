@@ -19,6 +19,7 @@ import { FORMER_API_URLS, FORMER_MACHINE_API_URLS } from "./former_urls.ts";
 import { AUTH } from "./auth_section.ts";
 import { KMS } from "./kms_section.ts";
 import { KUBERNETES_PROXY } from "./kubernetes_proxy_section.ts";
+import { KUBERNETES_RELEASES } from "./kubernetes_releases_section.ts";
 import { DICTIONARY_URL } from "./dictionary_file.ts";
 import { DISTRIBUTION_KEYS } from "./distribution_keys.ts";
 import { IMAGE_FACTORY } from "./image_factory_section.ts";
@@ -302,6 +303,7 @@ export const DOCUMENT = section({
     }),
   }),
   talosVersions: list(TALOS_VERSION),
+  kubernetesReleases: KUBERNETES_RELEASES,
   infraProviders: list(section({
     id: requiredKey({
       syntax: "DNS label",

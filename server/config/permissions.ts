@@ -15,6 +15,7 @@ import { registryUrl } from "../../registry/reference.ts";
 import { apiDirectoryOf } from "./api_url.ts";
 import { DOCUMENT } from "./document.ts";
 import { kubernetesProxyAddressOf } from "./kubernetes_proxy_section.ts";
+import { releaseEndpoint, releaseRepositories } from "./kubernetes_releases_section.ts";
 import { netbootDirectoryOf } from "./netboot_section.ts";
 import type { Config } from "./parse_config.ts";
 import { hostOfUrl } from "./permissions_section.ts";
@@ -113,6 +114,7 @@ function outgoingUrls(config: Config): string[] {
   return [
     ...registry.offline ? [] : [config.factoryUrls.base, config.unpinnedImages.factory],
     ...registry.pullThrough.origins.map(({ host, url }) => url ?? registryUrl(host)),
+    ...releaseRepositories(config).map(({ host }) => releaseEndpoint(config, host).url),
     ...config.discoveryServices,
     config.images.discoveryEndpoint,
     ...state.kind === "etcd" ? state.etcd.endpoints : [],

@@ -2,7 +2,7 @@
 
 /**
  * Publishes the Talos and Kubernetes versions that clusters may use: the configured versions and,
- * optionally, the image factory's.
+ * optionally, the image factory's, the registry's and those that Admins add.
  *
  * The factory's last response is stored, so startup never waits for the factory.
  *
@@ -13,20 +13,29 @@ import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { Logger } from "../../base/log.ts";
+import { compareNames } from "../../base/words.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { findResources, putResource, removeResource } from "../../cosi/typed.ts";
 import { talosInside } from "../../lang/distribution.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { compareKeys } from "../../lang/yaml/key_order.ts";
+import {
+  KubernetesRelease,
+  KubernetesReleaseList,
+} from "../../resources/kubernetes/kubernetes_release.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { Quirks } from "../../resources/media/quirks.ts";
 import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";
 import type { Config, OfferedVersion } from "../config/parse_config.ts";
 
-type Offers = Pick<Config, "talosVersions" | "imageFactory" | "factoryUrls" | "distribution">;
+/** The settings that decide the offers. */
+export type Offers =
+  & Pick<Config, "talosVersions" | "imageFactory" | "factoryUrls" | "distribution">
+  & ReleaseSettings;
 
 /** The Talos minor versions for which the server can generate and validate configurations. */
 const [FIRST_MINOR, LAST_MINOR] = [9, 14];
@@ -74,8 +83,9 @@ async function writeVersions(
     config,
   );
   const offered = [...config.talosVersions, ...fetched];
+  const kubernetesOf = await readReleases(state, config);
   for (const offer of offered) {
-    const { version, talos, kubernetes, deprecated } = offer;
+    const { version, talos, deprecated } = offer;
     const minor = talosMinor(talos);
     await putResource(state, Quirks, {
       id: version,
@@ -89,7 +99,7 @@ async function writeVersions(
       id: version,
       spec: {
         version,
-        compatibleKubernetesVersions: [...kubernetes],
+        compatibleKubernetesVersions: kubernetesOf(offer),
         deprecated,
         upgradableTalosVersions: advisedAfter(offer, offered),
         imageFactoryUrl: fetched.includes(offer) ? base : "",
@@ -97,7 +107,7 @@ async function writeVersions(
       annotations: { [ANNOTATION_TALOS_VERSION]: talos },
     });
   }
-  const kubernetes = new Set(offered.flatMap(({ kubernetes }) => kubernetes));
+  const kubernetes = new Set(offered.flatMap(kubernetesOf));
   for (const version of kubernetes) {
     await putResource(state, KubernetesVersion, { id: version, spec: { version } });
   }
@@ -105,6 +115,27 @@ async function writeVersions(
   await keepOnly(state, OfferedTalosVersion, versions);
   await keepOnly(state, Quirks, versions);
   await keepOnly(state, KubernetesVersion, kubernetes);
+}
+
+/** Returns the Kubernetes versions of an offer: its own, and the releases that its Talos supports. */
+async function readReleases(
+  state: State,
+  config: Offers,
+): Promise<(offer: OfferedVersion) => string[]> {
+  const [list] = await findResources(state, KubernetesReleaseList);
+  const chosen = await findResources(state, KubernetesRelease);
+  const withdrawn = new Set(
+    chosen.filter(({ spec }) => spec.withdrawn).map(({ metadata }) => metadata.id),
+  );
+  const releases = [
+    ...list?.spec.source === releaseSourceOf(config) ? list.spec.versions : [],
+    ...chosen.map(({ metadata }) => metadata.id),
+  ];
+  return ({ talos, kubernetes }) => {
+    const more = releases.filter((each) => whyNoKubernetesOn(talos, each) === undefined);
+    const all = [...new Set([...kubernetes, ...more]).difference(withdrawn)];
+    return more.length === 0 ? all : all.sort(compareNames);
+  };
 }
 
 async function keepOnly(state: State, type: ResourceType, ids: ReadonlySet<string>): Promise<void> {

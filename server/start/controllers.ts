@@ -34,7 +34,7 @@ import { knownTokens } from "../join/known_tokens.ts";
 import { deleteDiskKey } from "../machine_services/kms/keys.ts";
 import { readLastLines } from "../sessions/last_lines.ts";
 import { followFactoryVersions } from "../seed/versions.ts";
-import type { Context } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { kubernetesAdapters } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
@@ -43,6 +43,7 @@ import { startProviders } from "./providers.ts";
 import type { ClusterSecretsPorts } from "../../controllers/cluster/cluster_secrets.ts";
 import { generateKey } from "../../talos/config/secrets/keys.ts";
 import { keepSpareKeys } from "../../talos/config/secrets/spare_keys.ts";
+import { kubernetesReleaseReconcilers } from "../seed/kubernetes_releases.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
@@ -87,6 +88,13 @@ function serviceAccountKeys(
     signal: stop.signal,
   });
   return { serviceAccountKeyType, takeRsaKey };
+}
+
+/** It has its own runtime, so that a slow registry does not keep the controllers' one busy. */
+function startKubernetesReleases(context: Context, state: WatchedState["state"]): void {
+  const { config, offers = config, log } = context;
+  const reconcilers = kubernetesReleaseReconcilers(state, offers, { clock: systemClock, log });
+  startReconcilers(context, state, ...reconcilers);
 }
 
 /** Starts all controllers, and the final deletion of the resources that users have torn down. */
@@ -158,6 +166,7 @@ export function startControllers(
     tracer: createTracer(telemetry),
     onFatal: fail,
   });
+  startKubernetesReleases(context, state);
   waitMetrics(registry, runtime.waits);
   cleanup.defer(() => runtime.stop());
   return runtime;

@@ -20,6 +20,7 @@ export function useFreePorts(path: string, more: Readonly<Record<string, unknown
     "siderolink.bindAddress": "127.0.0.1:0",
     "wireguard.enabled": false,
     "compression.download": false,
+    "kubernetesReleases.discover": false,
     ...more,
   };
   for (const [key, value] of Object.entries(keys)) document.setIn(key.split("."), value);

@@ -13,6 +13,8 @@ import { whyCannotInstall } from "../../../resources/machine/can_install.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { defaultTalosVersion, newestFirst } from "../../../resources/talos/default_versions.ts";
+import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
+import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { ask, type Server } from "../answers.ts";
 import { readSelector } from "../usage.ts";
@@ -135,7 +137,12 @@ export function claimNamed(
 }
 
 /** Finds a version, or the newest patch release of a minor version such as `1.34`. */
-function matchVersion(name: string, word: string, offered: readonly string[]): string {
+function matchVersion(
+  name: string,
+  word: string,
+  offered: readonly string[],
+  adviceOf = (_wanted: string) => "",
+): string {
   const wanted = word.trim().replace(/^v/i, "");
   const found = offered.includes(wanted)
     ? wanted
@@ -145,7 +152,7 @@ function matchVersion(name: string, word: string, offered: readonly string[]): s
     "failedPrecondition",
     `Cannot use ${name} ${wanted || "in any version"}: the server offers ${
       newestFirst(offered).slice(0, 20).join(", ") || "none; set talosVersions in its configuration"
-    }`,
+    }${adviceOf(wanted)}`,
   );
 }
 
@@ -165,6 +172,11 @@ export function chooseVersions(
     .compatibleKubernetesVersions ?? [];
   return {
     talos,
-    kubernetes: matchVersion(`Talos ${talos} with Kubernetes`, given.kubernetes ?? "", supported),
+    kubernetes: matchVersion(
+      `Talos ${talos} with Kubernetes`,
+      given.kubernetes ?? "",
+      supported,
+      (wanted) => `; ${whyNoKubernetesOn(talos, wanted) ?? howToOffer(wanted)}`,
+    ),
   };
 }

@@ -36,6 +36,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigSecret, valuesOf } from "../../../resources/config/config_secret.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import type { CallContext } from "../../../rpc/grpc/service.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
@@ -99,7 +100,7 @@ async function preCheck(
     return [
       `Kubernetes ${JSON.stringify(target.slice(0, 40))} is not offered; offered are ${
         [...offered].join(", ")
-      }`,
+      }; ${howToOffer(target)}`,
     ];
   }
   const { problems } = await checkUpgrade({

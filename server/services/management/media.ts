@@ -10,6 +10,7 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { compareNames, listedNames } from "../../../base/words.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { bootFileName } from "../../../lang/distribution.ts";
@@ -29,7 +30,7 @@ import { SBCConfig } from "../../../resources/media/sbc_config.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
-import type { ImageFactory } from "../../api/schematics.ts";
+import type { FactoryLists, ImageFactory } from "../../api/schematics.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { joinConfigOf } from "./join_tokens.ts";
 import { customizationWithSite, publicSite, talosMinorOf } from "../../seed/site_media.ts";
@@ -37,7 +38,7 @@ import { customizationWithSite, publicSite, talosMinorOf } from "../../seed/site
 export interface MediaOptions {
   readonly state: StateCore;
   readonly authorizer: Authorizer;
-  readonly factory: Pick<ImageFactory, "upload">;
+  readonly factory: Pick<ImageFactory, "upload"> & Partial<Pick<FactoryLists, "versions">>;
   readonly config: Pick<Config, "factoryUrls" | "images">;
   readonly clock: Clock;
 }
@@ -80,8 +81,28 @@ export function mediaHandlers(options: MediaOptions): ManagementHandlers {
         : "";
       return { schematicId, schematicYml, pxeUrl, grpcTunnelEnabled: useGrpcTunnel };
     },
-    getBootAssetURL: (request) => assetOf(request, options),
+    getBootAssetURL: async (request, call) => {
+      const asset = assetOf(request, options);
+      await checkVersionExists(request.talosVersion.replace(/^v/, ""), options, call.signal);
+      return asset;
+    },
   };
+}
+
+/** A version that the server does not offer may still boot, so only the factory can rule it out. */
+async function checkVersionExists(
+  version: string,
+  { state, factory }: MediaOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  if (peekResource(state, Quirks, version) !== undefined) return;
+  // The client may reach a factory that the server cannot.
+  const known = await factory.versions?.(signal).catch((): string[] => []) ?? [];
+  if (known.length === 0 || known.includes(version)) return;
+  const newest = known.toSorted((a, b) => compareNames(b, a));
+  refuseAll("build the image URL", [
+    `the image factory has no Talos ${version}; it has ${listedNames(newest, 10)}`,
+  ]);
 }
 
 function tagOf(version: string): string {

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl kubernetes-release`: offers a Kubernetes version, or stops offering one. @module */
+
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import type { ConnectOptions } from "./connect.ts";
+import { commandGroup, serverCommand } from "./options.ts";
+
+const POLL_MS = 100;
+const TIMEOUT_MS = 60_000;
+
+/** The command `kubernetes-release`. */
+export function kubernetesReleaseCommand(): CommandUnknownOpts {
+  return commandGroup(
+    "kubernetes-release",
+    "choose the Kubernetes versions that clusters may use",
+    [
+      serverCommand("add", "offer a version with every Talos version that supports it")
+        .argument("<version>", "Kubernetes version, such as 1.34.3")
+        .action((version, options) => runRelease(version, false, options)),
+      serverCommand("withdraw", "stop offering a version; clusters that run it are not changed")
+        .argument("<version>", "Kubernetes version, such as 1.34.3")
+        .action((version, options) => runRelease(version, true, options)),
+    ],
+  );
+}
+
+async function runRelease(word: string, withdrawn: boolean, options: ConnectOptions) {
+  const { withState } = await import("./connect.ts");
+  const { systemClock } = await import("../../base/clock.ts");
+  const { CodedError } = await import("../../base/errors.ts");
+  const { findResource, putResource } = await import("../../cosi/typed.ts");
+  const { KubernetesRelease } = await import("../../resources/kubernetes/kubernetes_release.ts");
+  const { KubernetesVersion } = await import("../../resources/kubernetes/kubernetes_version.ts");
+  const id = word.trim().replace(/^v/i, "");
+  await withState(options, async (state) => {
+    await putResource(state, KubernetesRelease, { id, spec: { withdrawn } });
+    const untilMs = Date.now() + TIMEOUT_MS;
+    while ((await findResource(state, KubernetesVersion, id) === undefined) !== withdrawn) {
+      if (Date.now() > untilMs) {
+        throw new CodedError("deadlineExceeded", "The change is stored, but not in effect yet");
+      }
+      await systemClock.sleep(POLL_MS);
+    }
+    console.log(`Kubernetes ${id} is ${withdrawn ? "withdrawn" : "offered"}`);
+  });
+}
