@@ -98,6 +98,7 @@ import { ClusterMachineConfigStatus } from "./config/cluster_machine_config_stat
 import { ConfigPatch } from "./config/config_patch.ts";
 import { ConfigSecret } from "./config/config_secret.ts";
 import { MachineConfigGenOption } from "./config/machine_config_gen_option.ts";
+import { MachineAssignment } from "./config/machine_assignment.ts";
 import { MachineConfigDiff } from "./config/machine_config_diff.ts";
 import { MachinePendingUpdate } from "./config/machine_pending_update.ts";
 import { UNWRITTEN_CONFIG } from "./config/unwritten.ts";
@@ -240,6 +241,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterRepairStatus,
   MachineSetStatus,
   NodeForceDestroyRequest,
+  MachineAssignment,
   ClusterMachineConfig,
   ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,

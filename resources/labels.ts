@@ -37,6 +37,13 @@ export const LABEL_NODE_NAME = "omni.sidero.dev/node-name";
 /** The git source, or tool such as Terraform, that manages the resource. @status */
 export const ANNOTATION_MANAGED_BY_GITOPS = "omni.sidero.dev/managed-by-gitops-tools";
 
+// Host names and addresses.
+
+/** On a Cluster or MachineSet: the pattern of `$(machine:hostname)`, such as `{cluster}-worker-{n}`. @setting */
+export const ANNOTATION_HOSTNAME_PATTERN = "batuta.altlinux.org/hostname-pattern";
+/** On a Cluster or MachineSet: the pool of `$(machine:address)`; with the suffix `.NAME`, of `$(machine:NAME)`. @setting */
+export const ANNOTATION_ADDRESS_POOL = "batuta.altlinux.org/address-pool";
+
 // Nodes of machine sets.
 
 /** On a MachineSetNode that a machine class picked. Cluster templates ignore it. @status */

@@ -14,6 +14,7 @@ import { backupRules } from "./backup/backup_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
+import { machineAssignmentRules } from "./config/assignment_rules.ts";
 import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
 import { gitSourceRules } from "./git_sources/git_source_rules.ts";
 import { manifestGroupRules } from "./kubernetes/manifest_group_rules.ts";
@@ -63,6 +64,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   machineSetRules,
   machineSetNodeRules,
   nodeForceDestroyRequestRules,
+  machineAssignmentRules,
   manifestGroupRules,
   kubernetesReleaseRules,
   configPatchRules,

@@ -171,6 +171,20 @@ Deno.test("a patch with variables needs them on every machine that it applies to
   match(faults.join("\n"), /:9: .*machineClass\n.*variable "mtu" of machine .*2\n.*"hostname"/);
 });
 
+const POOLED = `---\nkind: Workers\nmachineClass: {name: any, size: 1}
+annotations: {batuta.altlinux.org/hostname-pattern: "w-{n}"}\n`;
+
+Deno.test("a patch keeps the references that the server assigns, and its escapes", async () => {
+  const data = "machine: {nodeAnnotations: {a: $(machine:hostname), b: $$(machine:b)}}";
+  const text = `${CLUSTER}patches: [{file: p}]\n${CONTROL_PLANE}${POOLED}`;
+  match((await faultsIn(text, { p: data })).join(), /variable "hostname" of machine .*1$/);
+  match((await faultsIn(text, { p: "machine: {}" })).join(), /:14: .*no patch uses/);
+  const listed = `---\nkind: Machine\nname: ${machine(1)}\nvariables: {hostname: cp}\n`;
+  const [own, pooled, ...rest] = patchesOf(await load(text + listed, { p: data }));
+  match(own?.[1] ?? "", /a: cp\n +b: \$\$\(machine:b\)/);
+  deepStrictEqual([pooled, rest], [["200-c-workers-p", data], []]);
+});
+
 Deno.test("a template without variables keeps a reference as text", async () => {
   const data = "machine: {nodeAnnotations: {a: $(machine:a)}}";
   const template = await load(`${CLUSTER}patches: [{file: p}]\n${CONTROL_PLANE}`, { p: data });

@@ -6,12 +6,15 @@ import { codeOf } from "../base/errors.ts";
 import type { ResourceType } from "../cosi/resource.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
 import { type Content as ResourceContent, draftOf, newMetadata } from "../cosi/typed.ts";
+import { compilePatch } from "../lang/yaml/variables.ts";
 import { SPEC_LAYOUT, writeYaml } from "../lang/yaml/write.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { variableSourceProblem } from "../resources/config/assignment_rules.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
+import { variableOf, variableSourcesOf } from "../resources/config/machine_assignment.ts";
 import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
 import {
@@ -51,7 +54,6 @@ import {
 } from "./model.ts";
 import type { ParsedTemplate } from "./parse.ts";
 import { clusterSpecOf, durationOf, setSpecOf } from "./specs.ts";
-import { compilePatch } from "./variables.ts";
 
 /** A resource of a template, and the line that defines it. */
 export interface RenderedResource extends ResourceDraft {
@@ -92,6 +94,9 @@ class Renderer {
   readonly #machines: ReadonlyMap<string, readonly MachineDocument[]>;
   /** A template without variables is one of Omni, in which `$(machine:…)` is ordinary text. */
   readonly #hasVariables: boolean;
+  /** With a pattern or a pool, the server replaces the references that remain. */
+  readonly #hasSources: boolean;
+  readonly #referenced = new Set<string>();
   readonly #scope: Pairs;
   readonly #lines = new Map<string, number>();
   #bytes = 0;
@@ -105,6 +110,7 @@ class Renderer {
     this.#setOf = new Map(this.#sets.flatMap((set) => set.machines?.map((id) => [id, set]) ?? []));
     this.#machines = Map.groupBy(machines, ({ name }) => name ?? "");
     this.#hasVariables = machines.some(({ variables }) => variables !== undefined);
+    this.#hasSources = variableSourcesOf(this.#cluster, ...this.#sets).size > 0;
     this.#scope = { [LABEL_CLUSTER]: this.#cluster.name ?? "" };
   }
 
@@ -147,7 +153,9 @@ class Renderer {
 
   #compile({ text }: Content): ReturnType<typeof compilePatch> {
     try {
-      return this.#hasVariables ? compilePatch(text) : undefined;
+      return this.#hasVariables || this.#hasSources
+        ? compilePatch(text, this.#hasSources)
+        : undefined;
     } catch (error) {
       // The check of the patch reports its syntax error.
       if (codeOf(error) === "invalidArgument") return undefined;
@@ -155,17 +163,25 @@ class Renderer {
     }
   }
 
-  /** Adds a patch with variables once for each machine. Returns false for any other patch. */
+  /** Adds a patch once for each machine, if it needs the template's variables; false otherwise. */
   #addCopies(item: PatchItem, weight: number, owner: TemplateDocument, content: Content): boolean {
     const substitute = this.#compile(content);
     if (substitute === undefined) return false;
     const [source, name] = [content.locate(), nameOfItem(item) || item.idOverride];
     const sets = owner.kind === "Cluster" ? this.#sets : isSet(owner) ? [owner] : [];
     const refuse = (message: string) => this.#faults.add(source, `patch "${name}" ${message}`);
-    if (sets.some(({ machineClass }) => machineClass !== undefined)) {
-      refuse("uses variables, so it cannot apply to the machines of a machineClass");
+    const names = substitute({}).missing;
+    for (const variable of names) this.#referenced.add(variable);
+    const unassigned = (variables: readonly string[], set: SetDocument | undefined) =>
+      variables.filter((variable) => !variableSourcesOf(this.#cluster, set).has(variable));
+    const classes = sets.filter(({ machineClass }) => machineClass !== undefined);
+    for (const lacking of classes.map((set) => unassigned(names, set).join(", "))) {
+      if (lacking) {
+        refuse(`needs a pattern or a pool for ${lacking}, because it applies to a machineClass`);
+      }
     }
-    if (owner.kind !== "Machine" && item.idOverride) {
+    const isCopied = this.#hasVariables && !classes.some((set) => set === owner);
+    if (isCopied && owner.kind !== "Machine" && item.idOverride) {
       refuse("uses variables, so it is copied for each machine and cannot have an idOverride");
       return true;
     }
@@ -175,12 +191,30 @@ class Renderer {
     for (const id of ids) {
       const own = this.#machines.get(id)?.flatMap((each) => Object.entries(each.variables ?? {}));
       const { text, missing } = substitute(Object.fromEntries(own ?? []));
-      for (const variable of missing) refuse(`needs the variable "${variable}" of machine ${id}`);
-      if (missing.length > 0) continue;
+      const lacking = unassigned(missing, this.#setOf.get(id));
+      for (const variable of lacking) refuse(`needs the variable "${variable}" of machine ${id}`);
+      if (lacking.length > 0 || !isCopied) continue;
       const scope = { ...this.#scope, [LABEL_CLUSTER_MACHINE]: id };
       this.#addPatch(item, weight, scope, { text, locate: () => source });
     }
-    return true;
+    for (const set of isCopied && this.#hasSources ? classes : []) {
+      const scope = { ...this.#scope, [LABEL_MACHINE_SET]: setIdOf(this.#cluster.name ?? "", set) };
+      this.#addPatch(item, weight, scope, content);
+    }
+    return isCopied;
+  }
+
+  /** Checks the patterns and pools, after all patches have been added. */
+  checkSources(): void {
+    for (const { annotations = {} } of [this.#cluster, ...this.#sets]) {
+      for (const [key, text] of Object.entries(annotations)) {
+        const name = variableOf(key);
+        const isUnused = name !== undefined && !this.#referenced.has(name);
+        const problem = variableSourceProblem(key, text) ??
+          (isUnused && `has no effect, because no patch uses $(machine:${name})`);
+        if (problem) this.#faults.refuse(annotations, key, `${key} ${problem}`);
+      }
+    }
   }
 
   #addPatches(owner: TemplateDocument, scope: Pairs, first: number): void {
@@ -298,5 +332,6 @@ export function renderResources(
     else if (document.kind === "Machine") renderer.addMachine(document);
     else renderer.addSet(document);
   }
+  renderer.checkSources();
   return renderer.resources;
 }

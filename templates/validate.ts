@@ -4,6 +4,7 @@
 
 import { parseMachineId } from "../base/ids.ts";
 import { isOlderRelease, parseRelease } from "../lang/version.ts";
+import { VARIABLE_NAME } from "../lang/yaml/variables.ts";
 import type { FaultList } from "./faults.ts";
 import { CONTROL_PLANE_NAME, DEFAULT_WORKERS_NAME, RESERVED_PREFIX } from "./ids.ts";
 import {
@@ -16,7 +17,6 @@ import {
   type SetDocument,
 } from "./model.ts";
 import type { ParsedTemplate } from "./parse.ts";
-import { VARIABLE_NAME } from "./variables.ts";
 
 const VERSION = /^v?\d+(?:\.\d+(?:\.\d+(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?)?)?$/;
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -16,6 +16,7 @@ import { checkClusterProtection } from "./deletion_protection.ts";
 import { checkEndpointChange, checkEndpointSyntax, checkTalosName } from "./endpoint_rules.ts";
 import { checkImageSources } from "./image_source_rules.ts";
 import { checkDiskEncryption } from "./encryption_rules.ts";
+import { checkVariableSources } from "../config/assignment_rules.ts";
 import { checkSettings } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
@@ -121,6 +122,7 @@ export const clusterRules = defineRules({
     onWrite(checkEmbeddedDiscovery),
     onWrite(checkDiskEncryption),
     onWrite(checkSettings("cluster")),
+    onWrite(checkVariableSources),
     onWrite(checkVersions),
     onWrite(checkLock),
     onWrite(checkAdoptionAnnotations),

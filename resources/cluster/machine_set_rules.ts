@@ -39,6 +39,7 @@ import { MachineSetNode } from "./machine_set_node.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
 import { checkBootstrapSpec } from "../backup/backup_rules.ts";
+import { checkVariableSources } from "../config/assignment_rules.ts";
 import { checkSettings } from "./settings.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
@@ -167,6 +168,7 @@ export const machineSetRules = defineRules({
   type: MachineSet,
   form: [
     onWrite(checkSettings("machine")),
+    onWrite(checkVariableSources),
     onWrite(checkSetLabels),
     onWrite(fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE)),
     onWrite(checkAllocation),

@@ -21,6 +21,20 @@ export const ConfigReason = defineReasons({
     nextStep: "Fix the config patch or the cluster setting that sets the field in the error.",
     command: "batuta ctl get configpatches",
   },
+  MachineVariableMissing: {
+    severity: "actionRequired",
+    message: (name: string, cause: string) => `$(machine:${name}) has no value: ${cause}`,
+    description:
+      "A config patch uses a variable that no host name pattern or address pool provides.",
+    nextStep: "Annotate the machine set with a pattern or a pool, or remove the reference.",
+  },
+  AddressPoolExhausted: {
+    severity: "actionRequired",
+    message: (pool: string, holders: string) => `the pool ${pool} has no free address${holders}`,
+    description: "Every address of the pool is assigned to another machine, or in use by one.",
+    nextStep: "Add a range to the pool, or remove a machine. Batuta continues automatically.",
+    command: "batuta ctl get machineassignments",
+  },
   SecretNotFound: {
     severity: "actionRequired",
     message: (name: string) => `the cluster has no secret "${name}"`,

@@ -5,6 +5,7 @@
 import process from "node:process";
 import { createBalancers } from "../../balancer/balancer.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
+import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import { createNodePort } from "../../controllers/allocation/node_port.ts";
 import { controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
@@ -149,6 +150,7 @@ export function startControllers(
   const runtime = startRuntime({
     state,
     controllers,
+    reconcilers: [assignmentReconciler(state)],
     clock,
     shows: {
       controllers: Controller,

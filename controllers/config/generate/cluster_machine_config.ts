@@ -30,6 +30,10 @@ import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
+import {
+  currentAssignment,
+  MachineAssignment,
+} from "../../../resources/config/machine_assignment.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
   ANNOTATION_TALOS_VERSION,
@@ -38,6 +42,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -75,6 +80,7 @@ const INPUTS = {
   genOptions: one(MachineConfigGenOption),
   installDisk: one(MachineInstallDiskStatus),
   patches: one(ClusterMachineConfigPatch),
+  assignment: one(MachineAssignment),
   configSecrets: siblings(ConfigSecret, LABEL_CLUSTER),
   site: CLUSTER_SITE,
   current: one(ClusterMachineConfig),
@@ -121,6 +127,14 @@ export function planClusterMachineConfig(
   }
   if (patches === undefined) {
     return wait(ClusterReason.WaitingForDependency("the machine's config patches"));
+  }
+  if (patches.spec.missingVariables.length > 0) {
+    const { reason, reasonCode = "" } = currentAssignment(machine.metadata, facts.assignment) ?? {};
+    return wait(
+      reason
+        ? storedReason(reasonCode, reason)
+        : ClusterReason.WaitingForDependency("the machine's host name and addresses"),
+    );
   }
   const image = imageOfMachine(genOptions, version, source);
   if (image === undefined) {

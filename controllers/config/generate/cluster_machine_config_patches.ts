@@ -4,19 +4,28 @@
  * Collects the config patches of each cluster machine in the order in which they apply.
  *
  * The order is by scope: patches of the Machine, of the cluster, of the machine set, and of the
- * ClusterMachine. Patches of one scope are sorted by ID.
+ * ClusterMachine. Patches of one scope are sorted by ID. The machine's assigned host name and
+ * addresses are inserted.
  *
  * @module
  */
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many, siblings } from "../../../cosi/inputs.ts";
+import { derived, type FactsOf, many, one, parent, siblings } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
+import { compilePatch } from "../../../lang/yaml/variables.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { listedSecrets } from "../../../resources/config/config_secret.ts";
+import {
+  currentAssignment,
+  MachineAssignment,
+  variableSourcesOf,
+} from "../../../resources/config/machine_assignment.ts";
 import {
   ANNOTATION_SECRETS,
   LABEL_CLUSTER,
@@ -30,12 +39,21 @@ import { enableReferences } from "../../../talos/config/secret_values.ts";
 type Patch = Resource<typeof ConfigPatch>;
 
 /** The patches that may apply to a machine. */
-const INPUTS = {
+const PATCHES = {
   ofMachine: many(ConfigPatch, LABEL_MACHINE),
   ofCluster: siblings(ConfigPatch, LABEL_CLUSTER),
 };
 
-type PatchFacts = FactsOf<typeof INPUTS>;
+const INPUTS = {
+  ...PATCHES,
+  assignment: one(MachineAssignment),
+  /** In a cluster without a pattern or a pool, `$(machine:…)` is ordinary text. */
+  hasSources: derived(
+    { cluster: parent(Cluster, LABEL_CLUSTER), sets: siblings(MachineSet, LABEL_CLUSTER) },
+    ({ cluster, sets }) =>
+      variableSourcesOf(cluster?.metadata, ...sets.map(({ metadata }) => metadata)).size > 0,
+  ),
+};
 
 export function clusterMachineConfigPatchesController(
   { textOf }: {
@@ -57,19 +75,31 @@ export function clusterMachineConfigPatchesController(
 /** Puts the patches of a machine in order. */
 export function planClusterMachineConfigPatches(
   machine: Resource<typeof ClusterMachine>,
-  facts: PatchFacts,
+  facts: FactsOf<typeof INPUTS>,
   textOf: (patch: Patch) => string,
 ): Plan<typeof ClusterMachineConfigPatch> {
+  const { variables = {} } = currentAssignment(machine.metadata, facts.assignment) ?? {};
+  const hasVariables = facts.hasSources || Object.keys(variables).length > 0;
+  const missing = new Set<string>();
+  const withVariables = (text: string): string => {
+    const result = hasVariables ? compilePatch(text)?.(variables) : undefined;
+    for (const name of result?.missing ?? []) missing.add(name);
+    return result?.text ?? text;
+  };
   const used = patchesOf(machine, facts).map((patch) => ({
     id: patch.metadata.id,
     secrets: listedSecrets(patch.metadata),
-    text: enableReferences(textOf(patch), listedSecrets(patch.metadata)),
+    text: enableReferences(withVariables(textOf(patch)), listedSecrets(patch.metadata)),
   }))
     .filter(({ text }) => text.trim() !== "");
   const secrets = [...new Set(used.flatMap(({ secrets }) => secrets))].join();
   return {
     kind: "write",
-    spec: { patches: used.map(({ text }) => text), patchIds: used.map(({ id }) => id) },
+    spec: {
+      patches: used.map(({ text }) => text),
+      patchIds: used.map(({ id }) => id),
+      missingVariables: [...missing],
+    },
     labels: machine.metadata.labels,
     annotations: secrets === "" ? {} : { [ANNOTATION_SECRETS]: secrets },
   };
@@ -78,7 +108,7 @@ export function planClusterMachineConfigPatches(
 /** The patches that apply to a machine, first to last. */
 export function patchesOf(
   { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
-  { ofMachine, ofCluster }: PatchFacts,
+  { ofMachine, ofCluster }: FactsOf<typeof PATCHES>,
 ): readonly Patch[] {
   const isWhole = ({ metadata }: Patch): boolean =>
     metadata.labels[LABEL_MACHINE_SET] === undefined &&

@@ -33,6 +33,7 @@ const NOTHING: ConfigFacts = {
   genOptions: undefined,
   installDisk: undefined,
   patches: undefined,
+  assignment: undefined,
   configSecrets: [],
   site: undefined,
   factory: undefined,

@@ -9,6 +9,7 @@
 
 import { messageOf } from "../../../base/reason.ts";
 import { clusterConfigVersionController } from "../../../controllers/cluster/cluster_config_version.ts";
+import { planAssignment } from "../../../controllers/config/generate/assignment_plan.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
 import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
@@ -18,7 +19,9 @@ import { readInputs } from "../../../cosi/inputs.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
 import type { ManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { derive, readerOf } from "./context.ts";
@@ -46,11 +49,18 @@ export interface Configs extends Pick<ConfigSources, "patchText"> {
 
 /** Creates the steps. */
 export function createConfigs({ installImages, patchText }: ConfigSources): Configs {
+  const collect = stepOf(clusterMachineConfigPatchesController({ textOf: patchText }));
   const generate = stepOf(clusterMachineConfigController(installImages));
   return {
     patchText,
     pinSources: stepOf(clusterConfigVersionController()),
-    collectPatches: stepOf(clusterMachineConfigPatchesController({ textOf: patchText })),
+    async collectPatches(state, id) {
+      await collect(state, id);
+      if (!peekResource(state, ClusterMachineConfigPatch, id)?.spec.missingVariables.length) return;
+      const spec = planAssignment(state, id);
+      if (spec !== undefined) derive(state, MachineAssignment, id, { spec });
+      await collect(state, id);
+    },
     chooseDisk: stepOf(machineInstallDiskStatusController()),
     async generate(state, id) {
       const waiting = await generate(state, id);

@@ -39,6 +39,7 @@ import {
   listUntestedWarnings,
 } from "../../../talos/config/effects/warnings.ts";
 import { createOverlay } from "../../api/overlay.ts";
+import { changedVariableSources } from "./assignments.ts";
 import type { Configs } from "./configs.ts";
 import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
@@ -79,9 +80,11 @@ export async function findDifferences(
   const groups = new Map<string, Difference>();
   const unseen: Member[] = [];
   let leftMs = context.generatingMs ?? GENERATING_MS;
-  for (
-    const [cluster, change] of clustersOf(context, ...CONFIG_SOURCES)
-  ) {
+  const clusters = new Map([
+    ...changedVariableSources(context).map(({ cluster, index }) => [cluster, index] as const),
+    ...clustersOf(context, ...CONFIG_SOURCES),
+  ]);
+  for (const [cluster, change] of clusters) {
     await configs.pinSources(context.after, cluster);
     const bySources = new Map<string, Difference | undefined>();
     const generated = new Map<string, Uint8Array | undefined>();

@@ -17,6 +17,7 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { Configs } from "./configs.ts";
 import { type Difference, findDifferences } from "./differences.ts";
 import { dryRun, type DryRunResult } from "./dry_run.ts";
+import { predictAssignmentEffects } from "./assignments.ts";
 import { predictMembershipEffects } from "./membership.ts";
 import { predictPruning } from "./pruning.ts";
 import { predictRequestEffects } from "./requests.ts";
@@ -57,6 +58,7 @@ export async function forecast(
     ...await predictMembershipEffects(context, configs),
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),
+    ...predictAssignmentEffects(context),
     ...pruning.effects,
   ];
   const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);

@@ -40,6 +40,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
+import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
@@ -225,7 +226,11 @@ async function arrivals(
       how: LABEL_INSTALLED in labels
         ? "configures the existing Talos installation"
         : `installs Talos, which overwrites ${disk || "a disk"}${place}, and reboots`,
-      blocker: !(LABEL_CONNECTED in labels) ? "not connected" : disk === "" ? message : "",
+      blocker: !(LABEL_CONNECTED in labels)
+        ? "not connected"
+        : disk === ""
+        ? message
+        : peekResource(after, MachineAssignment, id)?.spec.reason ?? "",
     });
   }
   return [

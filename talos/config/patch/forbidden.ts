@@ -12,6 +12,7 @@
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { copyDocuments } from "../../../lang/yaml/copy.ts";
+import { withExampleValues } from "../../../lang/yaml/variables.ts";
 import { isNull } from "../../../lang/yaml/resolve.ts";
 import { decodeAny } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
@@ -74,7 +75,7 @@ export function isForbidden(kind: string, field = ""): boolean {
 /** The install disk that a patch selects, if any. */
 export function installDiskOf(text: string): string | undefined {
   // This rules out most patches without parsing them.
-  if (!text.includes("install") || !text.includes("disk")) return undefined;
+  if (!/\binstall["']?\s*:/.test(text) || !/\bdisk["']?\s*:/.test(text)) return undefined;
   try {
     return readDocuments(text).map(diskOf).findLast((disk) => disk !== undefined);
   } catch (error) {
@@ -124,7 +125,7 @@ export interface PatchFinding {
  */
 export function checkUserPatch(text: string): void {
   const findings: PatchFinding[] = [];
-  for (const document of readDocuments(text)) {
+  for (const document of readWithVariables(text)) {
     const kind = kindOf(document);
     if (FORBIDDEN_DOCUMENTS.has(kind)) {
       findings.push({
@@ -205,6 +206,16 @@ function readDocuments(text: string): PatchDocument[] {
   const budget = new StepBudget(parsed);
   return parsed.roots.filter(({ node }) => !isNull(node))
     .map(({ node }) => decodeAny(node, budget)).filter((value) => value instanceof Map);
+}
+
+/** A field that holds an address cannot be read while it has a reference to a variable. */
+function readWithVariables(text: string): PatchDocument[] {
+  try {
+    return readDocuments(text);
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument" || withExampleValues(text) === text) throw error;
+    return readDocuments(withExampleValues(text));
+  }
 }
 
 function kindOf(document: PatchDocument): string {

@@ -8,10 +8,11 @@
  * @module
  */
 
-import { copyDocuments } from "../lang/yaml/copy.ts";
-import { parseYaml } from "../lang/yaml/parse.ts";
-import { joinDocuments, SPEC_LAYOUT, writeYaml } from "../lang/yaml/write.ts";
-import type { Pairs } from "./model.ts";
+import { copyDocuments } from "./copy.ts";
+import { parseYaml } from "./parse.ts";
+import { joinDocuments, SPEC_LAYOUT, writeYaml } from "./write.ts";
+
+type Pairs = Readonly<Record<string, string>>;
 
 /** The form of a variable's name. */
 export const VARIABLE_NAME = /^[\w-]+$/;
@@ -29,9 +30,13 @@ export interface Substitution {
  * Returns a function that writes the patch for one machine; `undefined` if the patch refers to no
  * variable.
  *
+ * @param keepsEscapes Leaves `$$(machine:NAME)` as it is, for a second substitution.
  * @throws CodedError `invalidArgument` if the patch is not YAML.
  */
-export function compilePatch(patch: string): ((variables: Pairs) => Substitution) | undefined {
+export function compilePatch(
+  patch: string,
+  keepsEscapes = false,
+): ((variables: Pairs) => Substitution) | undefined {
   if (!patch.includes("$(machine:")) return undefined;
   const parsed = parseYaml(patch);
   let references = 0;
@@ -40,7 +45,7 @@ export function compilePatch(patch: string): ((variables: Pairs) => Substitution
     const replace = (text: string): string =>
       text.replace(REFERENCE, (all, escape: string, name: string) => {
         references++;
-        if (escape !== "") return all.slice(1);
+        if (escape !== "") return keepsEscapes ? all : all.slice(1);
         if (Object.hasOwn(variables, name)) return variables[name] ?? "";
         missing.add(name);
         return all;
@@ -51,4 +56,9 @@ export function compilePatch(patch: string): ((variables: Pairs) => Substitution
   // A reference in a comment does not count.
   substitute({});
   return references === 0 ? undefined : substitute;
+}
+
+/** The patch with an example address for each reference, which fields of that type accept. */
+export function withExampleValues(patch: string): string {
+  return patch.replace(REFERENCE, (all, escape: string) => escape === "" ? "192.0.2.1/24" : all);
 }
