@@ -44,6 +44,7 @@ import { startControllers } from "./start/controllers.ts";
 import { openStore } from "./start/store.ts";
 import { reportWritability, type WatchedState, watchStore } from "./start/store_health.ts";
 import type { UiSource } from "./ui/files.ts";
+import { Announcements } from "./view/announcement_feed.ts";
 
 /** A running server. */
 export interface Server extends Pick<ApiPort, "url" | "caPem"> {
@@ -121,6 +122,7 @@ export async function startServer(
     configPath,
     log,
     clock,
+    announcements: new Announcements(),
     readinessChecks: [],
     tlsListeners: [],
     engineMetrics: engineMetrics(registry),

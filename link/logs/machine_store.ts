@@ -21,6 +21,8 @@ import { createRecordCipher } from "./record_cipher.ts";
 export type RemovalCause = "age" | "machineSize" | "totalSize";
 
 export interface MachineStoreOptions {
+  /** Called when a new event of a machine can be read. */
+  readonly onEvent?: (machine: string) => void;
   /** The file, or `:memory:`. */
   readonly path: string;
   /** How long a record is kept after it was received, in ms. */
@@ -101,7 +103,9 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
     putEvent: (machine, id, typeUrl, value) =>
       write(() => {
         const record = cipher.seal(value);
-        if (file.insertEvent(machine, latestMs(clock), id, typeUrl, record)) trim(machine);
+        if (!file.insertEvent(machine, latestMs(clock), id, typeUrl, record)) return;
+        trim(machine);
+        return () => options.onEvent?.(machine);
       }),
     putLogLines: (machine, lines, boot = "") =>
       write(() => {

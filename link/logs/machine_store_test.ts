@@ -55,6 +55,15 @@ Deno.test("the store returns each machine's lines in arrival order", async () =>
   deepStrictEqual(await linesOf(store, "nobody"), []);
 });
 
+Deno.test("the store announces a new event once it can be read, and no repeated one", async () => {
+  const counts: number[] = [];
+  using fixture: Fixture = openFixture({
+    onEvent: (machine) => void counts.push(fixture.store.readEvents(machine, 9).length),
+  });
+  for (const id of ["1", "1", "2"]) await fixture.store.putEvent("a", id, "type", Uint8Array.of(1));
+  deepStrictEqual(counts, [1, 2]);
+});
+
 Deno.test("the store records when a line was received", async () => {
   using fixture = openFixture();
   fixture.nowMs = 700;

@@ -10,6 +10,7 @@ import { createDecompressor } from "../api/compression/dictionary.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { createGuardedClock } from "../../base/guarded_clock.ts";
 import { engineMetrics } from "./metrics.ts";
+import { Announcements } from "../view/announcement_feed.ts";
 
 Deno.test("the API port counts the calls that it refuses while the server starts", async () => {
   const config = parseConfig(JSON.stringify({
@@ -24,6 +25,7 @@ Deno.test("the API port counts the calls that it refuses while the server starts
     config,
     log: silentLogger,
     clock: createGuardedClock(),
+    announcements: new Announcements(),
     readinessChecks: [],
     tlsListeners: [],
     engineMetrics: engineMetrics(new Registry()),

@@ -24,6 +24,7 @@ import type { offlineFactory } from "../services/bundles/offline_factory.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";
 import type { Config } from "../config/parse_config.ts";
 import type { UiSource } from "../ui/files.ts";
+import type { Announcements } from "../view/announcement_feed.ts";
 
 /** The shared dependencies of one server's components. */
 export interface Context {
@@ -41,6 +42,7 @@ export interface Context {
   readonly log: Logger;
   /** The system clock with its bounds: for everything that deletes by age or issues certificates. */
   readonly clock: GuardedClock;
+  readonly announcements: Announcements;
   /** Each returns why the server is not ready, if it is not. */
   readonly readinessChecks: (() => string | undefined)[];
   /** The listeners that read their certificates from files. */

@@ -165,7 +165,7 @@ async function openSinks(
   return store;
 }
 
-function openStore({ config, registry, clock }: Context): MachineStore {
+function openStore({ config, registry, clock, announcements }: Context): MachineStore {
   const { path, retention, maximumSizePerMachine, maximumSize, encrypt } = config.machineStore;
   const keys = encrypt ? readStateKeys(config.state.key) : undefined;
   return openMachineStore({
@@ -177,5 +177,6 @@ function openStore({ config, registry, clock }: Context): MachineStore {
     previous: keys?.previous,
     clock,
     onRemoved: machineStoreMetrics(registry),
+    onEvent: (machine) => announcements.announce(`events/${machine}`),
   });
 }

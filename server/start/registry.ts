@@ -126,6 +126,7 @@ async function followBundles(context: Context, store: BundleStore, state: StateC
       for (const reason of currentOffers(config, store).problems) {
         log.warn("version of a bundle is not offered", { reason });
       }
+      context.announcements.announce("bundles");
       log.info("bundles loaded", { count: store.bundles.length });
     } catch (error) {
       if (!signal.aborted) log.warn("cannot load the imported bundles", { error });

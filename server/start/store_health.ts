@@ -81,6 +81,11 @@ export function watchStore(
     store: extendStore(store, {
       async commit(batch) {
         pendingSinceMs = monotonicMs();
+        const timer = setTimeout(
+          note,
+          STALLED_MS,
+          `a write is stalled for ${STALLED_MS / 1000} s or more`,
+        );
         try {
           await store.commit(batch);
         } catch (error) {
@@ -91,6 +96,7 @@ export function watchStore(
           throw error;
         } finally {
           pendingSinceMs = Infinity;
+          clearTimeout(timer);
         }
         hasFailed = false;
         note("");

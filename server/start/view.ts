@@ -22,7 +22,14 @@ export function viewServices(
   parts:
     & Omit<
       ViewOptions,
-      "clock" | "doctor" | "fleet" | "log" | "readableChanges" | "signal" | "usage"
+      | "announcements"
+      | "clock"
+      | "doctor"
+      | "fleet"
+      | "log"
+      | "readableChanges"
+      | "signal"
+      | "usage"
     >
     & Pick<MachineChannel, "talos">,
   sessions: MachineChannel["sessions"],
@@ -37,6 +44,7 @@ export function viewServices(
       fleet: sharedFleet(context, parts.state),
       doctor: { config, configPath, expiries: expiriesOf(context, parts.state) },
       usage,
+      announcements: context.announcements,
       readableChanges,
     }),
     createPreviewService({ ...options, types: CATALOGUE, ...configSources(context) }),

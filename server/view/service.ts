@@ -8,6 +8,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
+import { parseMachineId } from "../../base/ids.ts";
+import { refOf } from "../../cosi/resource.ts";
 import { listResources } from "../../cosi/typed.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import {
@@ -15,6 +17,7 @@ import {
   SubscribeRequestSchema,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 import { ChangePage } from "../../resources/system/change_page.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
@@ -25,6 +28,7 @@ import {
   rawService,
   type Service,
 } from "../../rpc/grpc/service.ts";
+import type { Announcements } from "./announcement_feed.ts";
 import { derivedFeed } from "./derived_feed.ts";
 import type { DoctorSource } from "./doctor/finding.ts";
 import { explanationFeed } from "./explain/feed.ts";
@@ -43,6 +47,7 @@ export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
   readonly fleet: Fleet;
   readonly doctor: DoctorSource;
+  readonly announcements: Announcements;
   readableChanges(options: ViewOptions, caller: Caller, all: PastChange[]): PastChange[];
 }
 
@@ -172,6 +177,17 @@ function feedOf(
           .reduce((last, { number }) => number > last ? number : last, 0n);
         return { content: { case: "lastChange", value } };
       });
+    case "bundles":
+      options.authorizer.require(options.authorizer.principalOf(subscription.caller), "Reader");
+      return options.announcements.feedOf("bundles", subscription);
+    case "machineEvents": {
+      const id = parseMachineId(what.value);
+      if (id === undefined) {
+        throw new CodedError("invalidArgument", "machine_events must be a UUID");
+      }
+      options.authorizer.allow(subscription.caller, "get", refOf(Machine, id));
+      return options.announcements.feedOf(`events/${id}`, subscription);
+    }
     case "machineLog":
       return logFeed(options, what.value, subscription);
     case "usage":
@@ -179,7 +195,7 @@ function feedOf(
     default:
       throw new CodedError(
         "invalidArgument",
-        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, last_change, machine_log or usage",
+        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, last_change, bundles, machine_events, machine_log or usage",
       );
   }
 }

@@ -31,6 +31,7 @@ import { simulateKubernetes, simulateMachines } from "./fleet_adapters.ts";
 import { multiply } from "./fleet_copies.ts";
 import { serveLines } from "./line_process.ts";
 import { createGuardedClock } from "../../base/guarded_clock.ts";
+import { Announcements } from "../../server/view/announcement_feed.ts";
 
 /** The state of a stopped server, and the number of copies of its machines and clusters. */
 export interface SimulationRequest {
@@ -68,6 +69,7 @@ async function createContext(config: Config): Promise<Context> {
     signal,
     registry,
     clock: createGuardedClock(),
+    announcements: new Announcements(),
     readinessChecks: [],
     tlsListeners: [],
     engineMetrics: engineMetrics(registry),

@@ -248,6 +248,20 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     ok((await other.subscribe(what)).lastChange < seen.lastChange);
   },
 
+  async "bundles and machine events need the permission to read them"(server, { ids: [id = ""] }) {
+    await using reader = await openTab(await server.as("reader", "Reader"));
+    await using nobody = await openTab(await server.as("nobody", "None"));
+    for (
+      const what of [{ case: "bundles", value: true }, {
+        case: "machineEvents",
+        value: id,
+      }] as const
+    ) {
+      ok((await reader.subscribe(what)).isSynced);
+      await rejects(nobody.subscribe(what), { code: "permissionDenied" });
+    }
+  },
+
   async "search finds by name, address, serial number and label"(server) {
     await using tab = await openTab(await server.as("reader", "Reader"));
     const first = async (text: string) => (await tab.client.search({ text })).hits[0]?.name;

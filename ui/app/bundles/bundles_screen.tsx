@@ -22,8 +22,6 @@ import { MessageList } from "../../core/preview/preview_view.tsx";
 import { bytes, formatList, formatNumber } from "../../core/text/format.ts";
 import { ImportSteps } from "./import_steps.tsx";
 
-const REFRESH_MS = 3_000;
-
 const BUNDLE_COLUMNS: readonly Column<BundleInfo>[] = [
   { title: "Bundle", cell: ({ name }) => name, sort: ({ name }) => name },
   {
@@ -128,7 +126,9 @@ function Bundles({ reply }: { readonly reply: ListBundlesReply }) {
 
 /** Renders the "Offline bundles" page. */
 export function BundlesScreen() {
-  const remote = useCall((api) => api.client(BundleService).list({}), [], { everyMs: REFRESH_MS });
+  const remote = useCall((api) => api.client(BundleService).list({}), [], {
+    repeatOn: { case: "bundles", value: true },
+  });
   const disabled = (
     <Empty icon="archive" title="This server uses no bundles" help="install/air-gapped">
       To serve images to machines without Internet access, set registry.enabled to true in the

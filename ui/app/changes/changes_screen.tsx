@@ -7,7 +7,7 @@ import { HistoryService, type PastChange } from "../../../proto/gen/batuta/histo
 import { nameOf } from "../../../resources/auth/names.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { path, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
@@ -187,7 +187,7 @@ function Changes() {
         signal,
       }),
     [search, cluster, since, limit],
-    { readsHistory: true },
+    READS_HISTORY,
   );
   const total = reply.value?.total ?? 0;
   const [opened, setOpened] = useState<ReadonlySet<bigint>>(new Set());

@@ -6,7 +6,7 @@ import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
@@ -25,7 +25,7 @@ export function RecentChanges(
     (api, signal) =>
       api.client(HistoryService).listChanges({ cluster: id, limit: SHOWN }, { signal }),
     [id],
-    { readsHistory: true },
+    READS_HISTORY,
   );
   const all = path`/changes?cluster=${id}`;
   return (

@@ -4,7 +4,7 @@
 
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { path } from "../../core/hooks/host.ts";
 import { ResourceName } from "../../core/machines/resource_name.tsx";
 import { Badge } from "../../core/parts/badge.tsx";
@@ -79,7 +79,7 @@ function RecentChanges() {
       return foldBatches(reply.changes).slice(0, MAX_CHANGES);
     },
     [],
-    { readsHistory: true },
+    READS_HISTORY,
   );
   const all = <Link className="more" to="/changes">Show all</Link>;
   return (

@@ -11,7 +11,7 @@ import { useState } from "react";
 import { instantMs, writtenMs } from "../../../cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -31,7 +31,6 @@ interface TimelineEntry {
   readonly diff?: string;
 }
 
-const EVERY_MS = 3_000;
 const FIRST = 100;
 
 /** Renders the Timeline tab. */
@@ -42,13 +41,13 @@ export function MachineTimeline({ machine }: MachineProps) {
   const events = useCall(
     (api, signal) => api.client(HistoryService).machineEvents({ machine: id }, { signal }),
     [id],
-    { everyMs: EVERY_MS },
+    { repeatOn: { case: "machineEvents", value: id } },
   );
   const changes = useCall(
     (api, signal) =>
       api.client(HistoryService).listChanges({ search: id, limit: FIRST }, { signal }),
     [id],
-    { readsHistory: true },
+    READS_HISTORY,
   );
   const diffs = useAppliedDiffs(machine).value ?? [];
   const moments: TimelineEntry[] = [

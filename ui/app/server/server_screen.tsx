@@ -77,8 +77,8 @@ function Health() {
         notes: (await reply.text()).split("\n").filter((line) => line !== "ok" && line !== ""),
       };
     },
-    [],
-    { everyMs: 10_000 },
+    // Readiness changes only with the health of the store, or with a restart.
+    [store.value?.[0]?.spec.error],
   );
   const isReady = probe.status === "ready" && probe.value?.isReady === true;
   return (

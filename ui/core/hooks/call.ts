@@ -5,56 +5,49 @@
 import { useEffect, useMemo, useState } from "react";
 import { systemClock } from "../../../base/clock.ts";
 import type { Api } from "../connection/api.ts";
+import type { Topic } from "../connection/live.ts";
 import { failed, LOADING, type Remote } from "../connection/remote.ts";
 import { useHost, useStore } from "./host.ts";
 import { useAnswer } from "./topic.ts";
 import { codeOf } from "../../../base/errors.ts";
 
+/** The options of a call that reads the change history. */
+export const READS_HISTORY = { repeatOn: { case: "lastChange", value: true } } as const;
+
 /**
  * Returns the result of an API call. Repeats the call after a reconnect or an applied change, and
- * with `readsHistory` after the change of any client. A stream passes each reply to `show`.
+ * at each update of the subscription `repeatOn`. A stream passes each reply to `show`.
  */
 export function useCall<T>(
   call: (api: Api, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   deps: readonly unknown[],
-  { everyMs, readsHistory }: {
-    readonly everyMs?: number | undefined;
-    readonly readsHistory?: true;
-  } = {},
+  { repeatOn }: { readonly repeatOn?: Topic<unknown>["what"] } = {},
 ): Remote<T> {
   const { api, live, applied } = useHost();
   const { returns } = useStore(live.link);
   const changes = useStore(applied);
-  const lastChange =
-    useAnswer(readsHistory && { case: "lastChange", value: true }, (one) => one.value).value;
+  const update =
+    useAnswer(repeatOn, ({ value }) => typeof value === "bigint" ? value : undefined).value;
   const [attempt, setAttempt] = useState(0);
   const question = useMemo(() => ({}), deps);
   const [last, setLast] = useState<{ question?: object; answer: Remote<T> }>({ answer: LOADING });
   useEffect(() => {
     const end = new AbortController();
     const retry = (): void => setAttempt((before) => before + 1);
-    let timer: ReturnType<typeof setInterval> | undefined;
     const settle = (answer: (before: T | undefined) => Remote<T>): void => {
       if (end.signal.aborted) return;
       setLast((before) => ({
         question,
         answer: answer(before.question === question ? before.answer.value : undefined),
       }));
-      if (everyMs === undefined) return;
-      timer = setInterval(() => {
-        if (!document.hidden && live.link.get().status === "online") retry();
-      }, everyMs);
     };
     const show = (value: T): void => settle(() => ({ value, status: "ready", retry }));
     Promise.resolve().then(() => call(api, end.signal, show)).then(
       show,
       (error) => settle((before) => failed(before, error, retry)),
     );
-    return () => {
-      end.abort();
-      clearInterval(timer);
-    };
-  }, [question, attempt, returns, changes, lastChange, everyMs]);
+    return () => end.abort();
+  }, [question, attempt, returns, changes, update]);
   return last.question === question ? last.answer : LOADING;
 }
 
