@@ -4,10 +4,10 @@
 
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { isStockInstaller } from "../../talos/config/adoption/findings.ts";
-import { argumentName, joinUrlOf } from "../config/image/kernel_arguments.ts";
+import { argumentName, joinUrlOf } from "../../resources/talos/kernel_arguments.ts";
 import { findExtensions } from "../config/image/renamed_extensions.ts";
 import type { RunningImage } from "../config/image/running_image.ts";
-import { embeddedConfigOf, schematicParts } from "../config/image/schematic_text.ts";
+import { embeddedConfigOf, schematicParts } from "../../talos/config/schematic_text.ts";
 import { findArgumentRisks, networkArgumentsOf, type NextBoot } from "./image_arguments.ts";
 import type { Risk } from "./risk.ts";
 

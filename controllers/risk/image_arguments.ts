@@ -12,9 +12,9 @@ import {
   isProxyArgument,
   isStaticNetwork,
   joinUrlOf,
-} from "../config/image/kernel_arguments.ts";
+} from "../../resources/talos/kernel_arguments.ts";
 import type { RunningImage } from "../config/image/running_image.ts";
-import { embeddedConfigOf, schematicParts } from "../config/image/schematic_text.ts";
+import { embeddedConfigOf, schematicParts } from "../../talos/config/schematic_text.ts";
 import type { Risk } from "./risk.ts";
 
 /** How the machine will boot with the new image. */

@@ -38,7 +38,7 @@ import { encryptedVolumes, isServerKey } from "../../talos/config/encryption.ts"
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
 import { IMAGE_SETTINGS } from "../config/image/image_settings.ts";
-import { plainJoinUrl } from "../config/image/kernel_arguments.ts";
+import { plainJoinUrl } from "../../resources/talos/kernel_arguments.ts";
 import {
   RUNNING_IMAGE,
   type RunningImage,
@@ -46,7 +46,7 @@ import {
 } from "../config/image/running_image.ts";
 import type { SchematicPort } from "../config/image/schematic_change.ts";
 import { schematicHistory } from "../config/image/schematic_history.ts";
-import { schematicParts, treeOf } from "../config/image/schematic_text.ts";
+import { schematicParts, treeOf } from "../../talos/config/schematic_text.ts";
 import {
   imageOfMachine,
   type InstallImageSource,

@@ -5,7 +5,7 @@
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { JobRun } from "../../kubernetes/jobs.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
-import { type Tree, treeOf } from "../config/image/schematic_text.ts";
+import { type Tree, treeOf } from "../../talos/config/schematic_text.ts";
 
 const MAX_LENGTH = 64 * 1024;
 

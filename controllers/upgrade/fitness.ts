@@ -15,7 +15,7 @@ import { whyNoTalosStep } from "../../resources/talos/compatibility.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
-import { treeOf } from "../config/image/schematic_text.ts";
+import { treeOf } from "../../talos/config/schematic_text.ts";
 import { systemDiskOf } from "../config/install/installation_plan.ts";
 import type { Image, ReportedImage } from "./system_image.ts";
 

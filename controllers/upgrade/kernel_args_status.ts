@@ -16,7 +16,7 @@ import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { isReservedKernelArgument, splitArguments } from "../../resources/talos/upgrade_rules.ts";
-import { schematicParts } from "../config/image/schematic_text.ts";
+import { schematicParts } from "../../talos/config/schematic_text.ts";
 
 const INPUTS = {
   status: one(MachineStatus),

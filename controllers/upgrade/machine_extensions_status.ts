@@ -9,7 +9,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
 import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
 import { findExtensions } from "../config/image/renamed_extensions.ts";
-import { schematicParts } from "../config/image/schematic_text.ts";
+import { schematicParts } from "../../talos/config/schematic_text.ts";
 
 export function machineExtensionsStatusController(): Controller {
   return defineController({

@@ -5,7 +5,7 @@
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { rejoinSchematic } from "./rejoin_schematic.ts";
 import { offeredNames, type SchematicPort } from "./schematic_change.ts";
-import { changeSchematic } from "./schematic_text.ts";
+import { changeSchematic } from "../../../talos/config/schematic_text.ts";
 
 /** The action that derives a new schematic from the running one. */
 export interface MakeSchematic {

@@ -11,8 +11,12 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { argumentName } from "./kernel_arguments.ts";
-import { changeSchematic, schematicContent, schematicParts } from "./schematic_text.ts";
+import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
+import {
+  changeSchematic,
+  schematicContent,
+  schematicParts,
+} from "../../../talos/config/schematic_text.ts";
 
 const TOKEN_PARAMETER = /([?&])jointoken=[^&\s"'\\]*(&?)/g;
 

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { findExtensions } from "./renamed_extensions.ts";
 import { findSchematic, type SchematicQuestion } from "./schematic_change.ts";
-import { changeSchematic, schematicParts } from "./schematic_text.ts";
+import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 
 const [OLD, NEW] = ["siderolabs/i915-ucode", "siderolabs/i915"];
 

@@ -15,9 +15,9 @@ import { redactParameters } from "../../../base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
 import { isSameSchematic } from "../../upgrade/system_image.ts";
 import { type ImageSettings, settingsKey } from "./image_settings.ts";
-import { keptArguments } from "./kernel_arguments.ts";
+import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { findExtensions } from "./renamed_extensions.ts";
-import { changeSchematic, schematicParts } from "./schematic_text.ts";
+import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import {
   differsOnlyInJoinToken,
   namesOtherServer,

@@ -21,14 +21,14 @@ import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_mac
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
-import { argumentName } from "./kernel_arguments.ts";
+import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
 import type { SchematicPort } from "./schematic_change.ts";
 import {
   planSchematicConfiguration,
   schematicConfigurationController,
   type SchematicFacts,
 } from "./schematic_configuration.ts";
-import { schematicParts } from "./schematic_text.ts";
+import { schematicParts } from "../../../talos/config/schematic_text.ts";
 import { siteArgumentsOf } from "./site_arguments.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

@@ -11,8 +11,12 @@ import {
   type SiteSettings,
   withoutPassword,
 } from "../../../talos/config/site.ts";
-import { argumentName, isInlineConfig, isProxyArgument } from "./kernel_arguments.ts";
-import { embeddedConfigOf, schematicParts } from "./schematic_text.ts";
+import {
+  argumentName,
+  isInlineConfig,
+  isProxyArgument,
+} from "../../../resources/talos/kernel_arguments.ts";
+import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
 
 /** The first Talos minor version that reads `talos.config.inline`. */
 export const FIRST_INLINE = 8;

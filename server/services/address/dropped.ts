@@ -3,7 +3,7 @@
 /** Warns at each start while machines depend on a join URL that the server no longer serves. @module */
 
 import type { Logger } from "../../../base/log.ts";
-import { plainJoinUrl } from "../../../controllers/config/image/kernel_arguments.ts";
+import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";

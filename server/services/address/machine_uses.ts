@@ -3,7 +3,7 @@
 /** Finds the machines that depend on an address of the server other than the advertised one. @module */
 
 import { Slicer } from "../../../base/slicer.ts";
-import { plainJoinUrl } from "../../../controllers/config/image/kernel_arguments.ts";
+import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { formatMachineApiUrl } from "../../../lang/config/address.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";

@@ -13,10 +13,7 @@ import {
   withoutJoinToken,
 } from "../../../controllers/config/image/rejoin_schematic.ts";
 import { findExtensions } from "../../../controllers/config/image/renamed_extensions.ts";
-import {
-  changeSchematic,
-  schematicParts,
-} from "../../../controllers/config/image/schematic_text.ts";
+import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import type { BundledSchematic } from "../../../registry/description.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";

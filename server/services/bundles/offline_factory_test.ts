@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
-import { changeSchematic } from "../../../controllers/config/image/schematic_text.ts";
+import { changeSchematic } from "../../../talos/config/schematic_text.ts";
 import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
 import { buildCatalogue } from "../../../registry/catalogue.ts";
 import type { Description } from "../../../registry/description.ts";

@@ -2,10 +2,7 @@
 
 /** Reads the configuration, patches and image of each machine of an exported cluster. @module */
 
-import {
-  changeSchematic,
-  schematicParts,
-} from "../../../controllers/config/image/schematic_text.ts";
+import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";

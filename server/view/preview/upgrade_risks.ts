@@ -12,12 +12,9 @@ import {
   type ImageSettings,
   settingsKey,
 } from "../../../controllers/config/image/image_settings.ts";
-import { keptArguments } from "../../../controllers/config/image/kernel_arguments.ts";
+import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
-import {
-  changeSchematic,
-  schematicParts,
-} from "../../../controllers/config/image/schematic_text.ts";
+import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import {
   IMAGE_RISK_INPUTS,
   type ImageRiskFacts,

@@ -2,7 +2,7 @@
 
 /** Classifies the kernel arguments with which a machine reaches the server. @module */
 
-import { isReservedKernelArgument } from "../../../resources/talos/upgrade_rules.ts";
+import { isReservedKernelArgument } from "./upgrade_rules.ts";
 
 /** The name of an argument. That of `talos.environment` includes the variable. */
 export function argumentName(arg: string): string {

@@ -2,9 +2,9 @@
 
 /** Parses and edits the YAML of a schematic. Unknown fields are preserved. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
-import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
+import { codeOf } from "../../base/errors.ts";
+import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { parseSimpleYaml } from "./yaml_read.ts";
 
 /** A YAML mapping. */
 export type Tree = Readonly<Record<string, unknown>>;
