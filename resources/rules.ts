@@ -36,6 +36,7 @@ export interface RuleContext {
       | "labelSelector"
       | "diskSelector"
       | "job"
+      | "overlay"
       | "gitUrl"
       | "hostKeys"
       | "account"

@@ -14,9 +14,11 @@ import {
   KernelCmdlineSpecSchema,
   MachineStatusSpecSchema,
   PlatformMetadataSpecSchema,
+  SecurityStateSpecSchema,
 } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { readTalosVersion } from "./api.ts";
 import { findOnMachine, specOf } from "./components.ts";
+import { readSchematic, type ReportedSchematic } from "./schematic.ts";
 import type { TalosSession } from "./session.ts";
 
 /** A node as the discovery service lists it. */
@@ -24,6 +26,11 @@ export interface ClusterMember {
   readonly nodeId: string;
   readonly hostname: string;
   readonly addresses: readonly string[];
+}
+
+/** The image that a node runs. */
+export interface NodeImage extends ReportedSchematic {
+  readonly bootsUki: boolean;
 }
 
 /** The state of a node. */
@@ -49,6 +56,7 @@ export interface NodeFacts {
   readonly platform?: string;
   /** The kernel command line. */
   readonly cmdline?: string;
+  readonly image: NodeImage;
   /** Empty without cluster discovery. */
   readonly members: readonly ClusterMember[];
 }
@@ -80,13 +88,16 @@ export async function readNodeFacts(session: TalosSession): Promise<NodeFacts> {
     find("runtime", "MachineStatuses.runtime.talos.dev", "machine"),
     find("runtime", "SystemDisks.block.talos.dev", "system-disk"),
   ]);
-  const [platform, cmdline] = await Promise.all([
+  const [platform, cmdline, security, schematic] = await Promise.all([
     find("runtime", "PlatformMetadatas.talos.dev", "platformmetadata"),
     find("runtime", "KernelCmdlines.runtime.talos.dev", "cmdline"),
+    find("runtime", "SecurityStates.talos.dev", "securitystate"),
+    readSchematic(session.state, DEADLINE),
   ]);
   return {
     platform: specOf(PlatformMetadataSpecSchema, platform).platform,
     cmdline: specOf(KernelCmdlineSpecSchema, cmdline).cmdline,
+    image: { ...schematic, bootsUki: specOf(SecurityStateSpecSchema, security).bootedWithUki },
     uuid: specOf(SystemInformationSpecSchema, system).uuid,
     nodeId: specOf(IdentitySpecSchema, identity).nodeId,
     instance: `${identity?.metadata?.created?.seconds}.${identity?.metadata?.created?.nanos}`,

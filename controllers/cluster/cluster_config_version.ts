@@ -3,8 +3,8 @@
 /**
  * Pins the version contract of a cluster to the Talos version that it was created with.
  *
- * Another contract would change generated defaults, and with them reboot running machines. The
- * image sources are pinned for the same reason.
+ * Another contract would change generated defaults, and with them reboot running machines, so it
+ * changes only on request. The image sources are pinned for the same reason.
  *
  * @module
  */
@@ -13,6 +13,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { every, type FactsOf, first, named, one, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
@@ -23,6 +24,7 @@ import {
   ANNOTATION_VERSION_CONTRACT,
 } from "../../resources/labels.ts";
 import { decideSources, formatSources } from "../../resources/cluster/image_sources.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { pinSiteRevision, Site } from "../../resources/site/site.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
@@ -56,7 +58,7 @@ export function clusterConfigVersionController(): Controller {
   });
 }
 
-/** Derives the version contract once, and keeps the stored contract afterwards. */
+/** Derives the version contract once, and keeps the stored contract until a user asks for another. */
 export function planClusterConfigVersion(
   cluster: Resource<typeof Cluster>,
   { offered, current, features, site, machinesLeft }: ConfigVersionFacts,
@@ -69,16 +71,21 @@ export function planClusterConfigVersion(
     ...pinSiteRevision(cluster, current, site),
   };
   const spec = { allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, features) };
-  const pin = (version: string) =>
-    ({ kind: "write", annotations, spec: { ...spec, version } }) as const;
+  const pin = (version: string, initialVersion = "") =>
+    ({ kind: "write", annotations, spec: { ...spec, version, initialVersion } }) as const;
   // The machines of an imported cluster may have the contract of an earlier Talos version.
   const { metadata } = cluster;
   const imported = isImporting(metadata) && metadata.annotations[ANNOTATION_VERSION_CONTRACT];
   if (imported) return pin(imported);
-  if (current !== undefined) return pin(current.spec.version);
+  const wanted = settingsOf(metadata).contract;
+  if (current !== undefined) {
+    const initial = current.spec.initialVersion || current.spec.version;
+    const version = wanted ?? current.spec.version;
+    return talosMinor(version) > talosMinor(initial) ? pin(version, initial) : pin(initial);
+  }
   if (offered === undefined) {
     return wait(ClusterReason.TalosVersionNotOffered(cluster.spec.talosVersion));
   }
   const version = offered.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? offered.spec.version;
-  return pin(formatContract(parseContract(version)));
+  return pin(formatContract(parseContract(wanted ?? version)));
 }

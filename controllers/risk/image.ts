@@ -2,12 +2,19 @@
 
 /** Compares the image that a machine would get with the image that it runs. @module */
 
+import { isDeepStrictEqual } from "node:util";
+import type { Reason } from "../../base/reason.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { isStockInstaller } from "../../talos/config/adoption/findings.ts";
 import { argumentName, joinUrlOf } from "../../resources/talos/kernel_arguments.ts";
 import { findExtensions } from "../config/image/renamed_extensions.ts";
 import type { RunningImage } from "../config/image/running_image.ts";
-import { embeddedConfigOf, schematicParts } from "../../talos/config/schematic_text.ts";
+import {
+  embeddedConfigOf,
+  overlayOf,
+  schematicContent,
+  schematicParts,
+} from "../../talos/config/schematic_text.ts";
 import { findArgumentRisks, networkArgumentsOf, type NextBoot } from "./image_arguments.ts";
 import type { Risk } from "./risk.ts";
 
@@ -26,6 +33,10 @@ export interface ImageChange extends Omit<NextBoot, "args" | "hasEmbeddedConfig"
   readonly formerInstaller: string | undefined;
   /** A patch sets `machine.install.image`. */
   readonly hasOwnImage: boolean;
+  /** The custom installer that the machine's settings name. */
+  readonly installer?: string | undefined;
+  /** The machine's settings name an overlay or its options. */
+  readonly setsOverlay?: boolean;
   /** Whether the bootloader gets the image's command line. */
   readonly takesArgs: boolean;
   /** `machine.install.extraKernelArgs`. */
@@ -42,7 +53,11 @@ export function findImageRisks(change: ImageChange): Risk[] {
   const { running, factory, schematic, hasOwnImage } = change;
   // An installation uses the image of a patch, and an upgrade replaces it.
   if (factory === undefined || hasOwnImage && !running.isInstalled) {
-    return [...findInstallerRisks(change), ...findPrebuiltRisks(change)];
+    return [
+      ...findInstallerRisks(change),
+      ...findCustomRisks(change),
+      ...findPrebuiltRisks(change),
+    ];
   }
   const risks = [...findInstallerRisks(change), ...findSignerRisks(change)];
   if (schematic === undefined) return risks;
@@ -56,6 +71,7 @@ export function findImageRisks(change: ImageChange): Risk[] {
   return [
     ...risks,
     ...findContentRisks(change, text),
+    ...findOverlayRisks(change, text),
     ...findIgnoredUrlRisks(change, text),
     ...findArgumentRisks(running, next),
   ];
@@ -100,7 +116,8 @@ function findInstallerRisks(change: ImageChange): Risk[] {
   if (!running.isInstalled) return [];
   const risk = (loss: string, advice: string, isStrict: boolean): Risk[] => [{
     reason: RiskReason.CustomInstallerReplaced(loss),
-    advice: `${advice}configure custom images in "imageFactory.installerImage"`,
+    advice:
+      `${advice}name custom images in the annotation batuta.altlinux.org/installer-image, or in "imageFactory.installerImage"`,
     isCertain: false,
     isStrict,
     change: `${version}: ${loss}`,
@@ -121,6 +138,49 @@ function findInstallerRisks(change: ImageChange): Risk[] {
   return isOwnBuild || formerInstaller === undefined && running.arch === "arm64"
     ? risk(`the machine may run a custom image, and ${replaced}`, advice, false)
     : [];
+}
+
+/** The server cannot look into a custom installer, which replaces a factory's image. */
+function findCustomRisks({ running, installer }: ImageChange): Risk[] {
+  if (installer === undefined || !running.isInstalled || running.schematic === "") return [];
+  const risk = (reason: Reason, advice: string): Risk[] => [
+    { reason, advice, isCertain: false, isStrict: true, change: `${installer}: ${reason.message}` },
+  ];
+  const parts = [schematicParts(running.text).overlay, ...running.extensions].filter(Boolean);
+  const loss = `${installer} may lack ${parts.sort().join(", ")}, which the machine runs`;
+  const signer =
+    `the machine runs a factory's Secure Boot image, and ${installer} may have other keys`;
+  return [
+    ...parts.length === 0
+      ? []
+      : risk(RiskReason.ImageLosesExtensions(loss), "check that the installer has them"),
+    ...running.isSigned
+      ? risk(RiskReason.SecureBootSignerChanged(signer), "enroll its keys and add a disk key first")
+      : [],
+  ];
+}
+
+/** An overlay writes the firmware and its settings, which both boot entries share. */
+function findOverlayRisks({ running, setsOverlay }: ImageChange, text: string): Risk[] {
+  const [present, next] = [overlayOf(running.text), overlayOf(text)];
+  if (!setsOverlay || next === undefined) return [];
+  const isSameBoard = present?.name === next.name;
+  const [before, after] = [present, next].map((overlay) =>
+    schematicContent(JSON.stringify({ overlay }))
+  );
+  if (isSameBoard && (!running.isInstalled || isDeepStrictEqual(before, after))) return [];
+  const difference = isSameBoard
+    ? `the settings of the overlay ${next.name} change`
+    : `the machine would get the overlay ${next.name} in place of ${present?.name ?? "none"}`;
+  return [{
+    reason: RiskReason.OverlayChanged(
+      `${difference}; a board that does not boot with it cannot fall back to its previous image`,
+    ),
+    advice: "try it on one board first, and give other hardware an empty overlay annotation",
+    isCertain: false,
+    isStrict: true,
+    change: `${difference}: ${JSON.stringify(after)}`,
+  }];
 }
 
 /** A factory signs with its own keys, and the installer also replaces the signed bootloader. */

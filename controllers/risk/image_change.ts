@@ -55,6 +55,7 @@ import {
 } from "../config/install/install_image.ts";
 import { CURRENT_SITE } from "../config/site_inputs.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
+import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import { findImageRisks, type ImageChange } from "./image.ts";
 import { hasEarlyConfig, networkArgumentsOf } from "./image_arguments.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "./risk.ts";
@@ -64,6 +65,7 @@ import { createSchematicReader, type SchematicReader } from "./schematic_texts.t
 export const IMAGE_RISK_INPUTS = {
   running: RUNNING_IMAGE,
   requested: IMAGE_SETTINGS,
+  settings: MACHINE_SETTINGS,
   cluster: parent(Cluster, LABEL_CLUSTER),
   contract: parent(ClusterConfigVersion, LABEL_CLUSTER),
   imported: parent(ClusterImportStatus, LABEL_CLUSTER),
@@ -88,11 +90,16 @@ const UNPINNED: InstallImageSource = { factoryHost: "", template: undefined };
 
 /** Whether a patch sets `machine.install.image`. */
 export function hasOwnImage(
-  { config, genOptions, contract }: Pick<ImageRiskFacts, "config" | "genOptions" | "contract">,
+  { config, genOptions, contract, settings }: Pick<
+    ImageRiskFacts,
+    "config" | "genOptions" | "contract" | "settings"
+  >,
   source: InstallImageSource,
 ): boolean {
   const text = new TextDecoder().decode(config?.spec.data);
-  return !text.includes((contract && imageOfMachine(genOptions, contract, source)) ?? "") &&
+  return !text.includes(
+    (contract && imageOfMachine(genOptions, contract, source, settings)) ?? "",
+  ) &&
     configFacts(documentsOf(text) ?? []).installImage !== undefined;
 }
 
@@ -129,7 +136,7 @@ export function imageRisksOf(
 ): Risk[] {
   const { running, contract, api, site, upgrade } = facts;
   if (running === undefined) return [];
-  const { factoryHost, template } = installSourceOf(contract, unpinned);
+  const { factoryHost, template } = installSourceOf(contract, unpinned, facts.settings);
   const generated = new TextDecoder().decode(facts.config?.spec.data);
   // The installer reads the configuration that the machine has.
   const config = running.isInstalled && facts.applied?.spec.redactedCurrentMachineConfig ||
@@ -144,6 +151,8 @@ export function imageRisksOf(
     isExtensionChoice: isExtensionChoice(running, facts),
     formerInstaller: facts.imported?.spec.installers[machine],
     hasOwnImage: hasOwnImage(facts, unpinned),
+    installer: facts.settings.installerImage,
+    setsOverlay: facts.requested.overlay !== undefined,
     // Without a configuration, the installer always uses the image's command line.
     takesArgs: !facts.applied || takesImageArguments(running.bootsUki, config, contract),
     installArgs: installArgsOf(config),
@@ -165,12 +174,13 @@ function hasContent(running: RunningImage): boolean {
 
 /** The text of a machine's next schematic; absent if the check does not need it. */
 export async function readNextSchematic(
-  { running, contract }: ImageRiskFacts,
+  { running, contract, requested }: ImageRiskFacts,
   id: string,
   read: SchematicReader,
   signal: AbortSignal,
 ): Promise<ImageChange["schematic"]> {
-  if (running === undefined || !running.isInstalled && !hasContent(running)) return undefined;
+  if (running === undefined) return undefined;
+  if (!running.isInstalled && !hasContent(running) && !requested.overlay) return undefined;
   if (id !== running.schematic || id === "") return await read(id, sourcesOf(contract), signal);
   // Older factories do not put the text into the image.
   return running.text === "" ? undefined : { text: running.text };

@@ -179,3 +179,26 @@ Deno.test("an image must have a join URL that the server serves, and that the ma
     [{}, update, ""],
   ]);
 });
+
+Deno.test("a requested overlay waits if it changes a board, or is for other hardware", () => {
+  const overlay = { name: "rpi_generic", image: "siderolabs/sbc-raspberrypi" };
+  const board = { text: textOf([JOIN], [], { overlay }) };
+  const same = { ...next([JOIN], [], { overlay }), setsOverlay: true };
+  const tuned = { ...same, ...next([JOIN], [], { overlay: { ...overlay, options: { a: "b" } } }) };
+  check([
+    [board, same, ""],
+    [board, tuned, "OverlayChanged strict"],
+    [{ ...board, isInstalled: false }, tuned, ""],
+    [{ isInstalled: false }, same, "OverlayChanged strict"],
+  ]);
+});
+
+Deno.test("a custom installer waits only where it replaces what a factory has built", () => {
+  const own = { factory: undefined, installer: "r.example/pi:v{{.Version}}" };
+  check([
+    [OWN_BUILD, { ...own, formerInstaller: "r.example/pi:v1.12.11" }, ""],
+    [{}, own, ""],
+    [{ extensions: ["zfs"] }, own, "ImageLosesExtensions strict"],
+    [{ isSigned: true }, own, "SecureBootSignerChanged strict"],
+  ]);
+});

@@ -122,7 +122,7 @@ export function machineUpgradeController(
         : undefined;
       const change = gatedChange(inputs);
       const health = change && await gate.check(id, change, reader, signal);
-      const source = installSourceOf(inputs.contract, ports.installImages);
+      const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
       const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
       if (facts === undefined) return { upgrade: undefined };
       const sources = { reader, read, installImages: ports.installImages, signal };
@@ -212,14 +212,14 @@ async function gatherFacts(
 }
 
 function installerFacts(
-  { config, genOptions, status, signed }: FactsOf<typeof INPUTS>,
+  { config, genOptions, status, signed, settings }: FactsOf<typeof INPUTS>,
   contract: Resource<typeof ClusterConfigVersion>,
   source: InstallImageSource,
 ): Pick<CallFacts, "hasInstallArgs" | "hasOwnImage" | "referenceOf"> {
   const text = (): string => new TextDecoder().decode(config?.spec.data);
   return {
     hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(text()),
-    hasOwnImage: () => hasOwnImage({ config, genOptions, contract }, source),
+    hasOwnImage: () => hasOwnImage({ config, genOptions, contract, settings }, source),
     referenceOf: ({ version, talos, schematic }) =>
       installImage(
         {

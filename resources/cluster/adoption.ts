@@ -31,6 +31,12 @@ export function awaitsEndpoint(cluster: Annotated): boolean {
   return isImporting(cluster) && cluster?.annotations[SETTINGS.endpoint.key] === undefined;
 }
 
+/** Whether the pods of a Cluster that have Talos API access get the role `os:admin`. */
+export function hasPodAdmin(cluster: Annotated): boolean {
+  const choice = cluster?.annotations[SETTINGS.podAdmin.key];
+  return choice === "keep" || choice === "remove" && isImporting(cluster);
+}
+
 /**
  * Whether deleting a Cluster must leave its machines as they are: no drain, reset, Node deletion or
  * change of etcd. The answer is stored in the Cluster before its deletion starts, and cannot change

@@ -19,9 +19,10 @@ import {
 import { Machine } from "../machine/machine.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { annotationField, type Rule, type RuleContext } from "../rules.ts";
-import { isDetaching, isImporting } from "./adoption.ts";
+import { hasPodAdmin, isDetaching, isImporting } from "./adoption.ts";
 import { ClusterImportStatus } from "./cluster_import_status.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
+import { SETTINGS } from "./settings.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 
@@ -41,6 +42,11 @@ export const checkAdoptionAnnotations: ClusterRule = ({ metadata, spec, stored }
       const rule = "must be a version such as v1.11, and not newer than the cluster's Talos";
       refuse(annotationField(ANNOTATION_VERSION_CONTRACT), rule, contract);
     }
+  }
+  // Whoever adopts a cluster has its secrets already. Any other Operator would gain them.
+  if (hasPodAdmin(metadata) && !hasPodAdmin(stored?.metadata) && !isImporting(metadata)) {
+    const rule = 'can be set to "keep" only by an adoption, because os:admin reads all secrets';
+    refuse(annotationField(SETTINGS.podAdmin.key), rule);
   }
   const unlock = `"${sh`batuta ctl cluster unlock ${metadata.id}`}"`;
   const isLocked = has(metadata, ANNOTATION_CLUSTER_LOCKED);

@@ -5,7 +5,7 @@ import { ClusterConfigVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts
 import { OF_CLUSTER } from "../permissions.ts";
 
 /**
- * The version contract under which a cluster's configurations are generated, fixed when the cluster is created.
+ * The version contract under which a cluster's configurations are generated. It changes only on request.
  */
 export const ClusterConfigVersion = defineResource({
   type: "ClusterConfigVersions.omni.sidero.dev",

@@ -20,6 +20,8 @@ import { checkVariableSources } from "../config/assignment_rules.ts";
 import { checkSettings } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
+import { checkImageSettings } from "../talos/upgrade_rules.ts";
+import { checkContract } from "./contract_rules.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 type ClusterChange = Change<typeof ClusterSpecSchema>;
@@ -123,6 +125,7 @@ export const clusterRules = defineRules({
     onWrite(checkDiskEncryption),
     onWrite(checkSettings("cluster")),
     onWrite(checkVariableSources),
+    onWrite(checkImageSettings),
     onWrite(checkVersions),
     onWrite(checkLock),
     onWrite(checkAdoptionAnnotations),
@@ -136,6 +139,7 @@ export const clusterRules = defineRules({
     checkDetach,
     checkClusterProtection,
     onWrite(checkVersionChoice),
+    onWrite(checkContract),
     onWrite(checkImageSources),
     onWrite(checkEndpointChange),
     onWrite(checkTalosName),

@@ -40,6 +40,7 @@ import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
 import { checkBootstrapSpec } from "../backup/backup_rules.ts";
 import { checkVariableSources } from "../config/assignment_rules.ts";
+import { checkImageSettings } from "../talos/upgrade_rules.ts";
 import { checkSettings } from "./settings.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
@@ -169,6 +170,7 @@ export const machineSetRules = defineRules({
   form: [
     onWrite(checkSettings("machine")),
     onWrite(checkVariableSources),
+    onWrite(checkImageSettings),
     onWrite(checkSetLabels),
     onWrite(fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE)),
     onWrite(checkAllocation),
@@ -272,6 +274,7 @@ export const machineSetNodeRules = defineRules({
   type: MachineSetNode,
   form: [
     onWrite(checkSettings("machine")),
+    onWrite(checkImageSettings),
     requireMachineId(),
     onWrite(checkNodeLabels),
     onWrite(

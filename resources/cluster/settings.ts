@@ -39,6 +39,10 @@ function listOf(text = ""): readonly string[] {
   return text.match(/[^\s,]+/g) ?? [];
 }
 
+function unlessEmpty(text = ""): string | undefined {
+  return text.trim() === "" ? undefined : text;
+}
+
 /** Whether a text is an HTTPS URL without credentials, a query or a fragment. */
 export function isEndpointUrl(text: string): boolean {
   return /^https:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::[1-9]\d*)?(?:\/[\w.~%/:-]*)?$/i.test(text) &&
@@ -61,6 +65,12 @@ function isSelector(text: string): boolean {
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 
+const SECRET_DOCUMENT =
+  /^(?:(?:DiscoveryIdentity|Kube(?:Cluster|APIServerCA|AggregatorCA|ServiceAccount))Config|KubeEtcdEncryptionConfig(?:\+identity)?)$/;
+
+const INSTALLER =
+  /^[a-zA-Z\d][\w.-]*(?::\d+)?(?:\/[a-z\d][a-z\d_.-]*)+(?::[\w.-]*\{\{\.Version\}\}[\w.-]*)?$/;
+
 /** All settings, by the name of their field in {@linkcode Settings}. */
 export const SETTINGS = {
   endpoint: {
@@ -82,6 +92,34 @@ export const SETTINGS = {
   talosClusterName: {
     key: "batuta.altlinux.org/talos-cluster-name",
     description: "its name in the machine configurations, if that is not its ID.",
+  },
+  contract: {
+    key: "batuta.altlinux.org/config-contract",
+    description: "the Talos version whose defaults its machine configurations have. " +
+      "Removing the annotation keeps the present one.",
+    syntax: [
+      "a version such as v1.13, from v1.5 on",
+      (text) => /^v1\.(?:[5-9]|[1-9]\d)$/.test(text),
+    ],
+  },
+  secretDocuments: {
+    key: "batuta.altlinux.org/secret-documents",
+    description: "the Talos 1.14 documents that hold its identity and secrets, or `none`. " +
+      "The rest is in v1alpha1. An adoption sets it.",
+    isPerMachine: true,
+    syntax: [
+      '"none", or kinds such as DiscoveryIdentityConfig and KubeAPIServerCAConfig',
+      (text) =>
+        text === "none" ||
+        listOf(text).length > 0 && listOf(text).every((kind) => SECRET_DOCUMENT.test(kind)),
+    ],
+    read: (text) => text === undefined ? undefined : text === "none" ? [] : listOf(text),
+  },
+  podAdmin: {
+    key: "batuta.altlinux.org/pod-admin",
+    description: "`keep` gives the role `os:admin` to pods with Talos API access; only an " +
+      "adoption can set that. `remove` does so until the adoption is finished.",
+    syntax: ['"keep" or "remove"', (text) => text === "keep" || text === "remove"],
   },
   deletionProtection: {
     key: "batuta.altlinux.org/deletion-protection",
@@ -178,6 +216,36 @@ export const SETTINGS = {
       "the ID of a schematic, 64 lower-case hexadecimal digits",
       (text) => /^[0-9a-f]{64}$/.test(text),
     ],
+  },
+  kernelArgs: {
+    key: "batuta.altlinux.org/kernel-args",
+    description:
+      "the extra kernel arguments of machines without KernelArgs. Empty keeps their own.",
+    isPerMachine: true,
+    syntax: [
+      "at most 1,024 printable ASCII characters, with all quotes closed",
+      (text) => /^[\s!-~]{0,1024}$/.test(text) && text.split('"').length % 2 === 1,
+    ],
+    read: unlessEmpty,
+  },
+  overlay: {
+    key: "batuta.altlinux.org/overlay",
+    description:
+      "YAML with the `name`, `image` and `options` of a board's overlay. Absent fields " +
+      "keep the machine's own.",
+    isPerMachine: true,
+    read: unlessEmpty,
+  },
+  installerImage: {
+    key: "batuta.altlinux.org/installer-image",
+    description: "a custom installer for installations and upgrades: a repository, or an image " +
+      "with `{{.Version}}` in its tag. Empty selects the cluster's image factory.",
+    isPerMachine: true,
+    syntax: [
+      "a repository such as registry.example.org/installer, or an image with {{.Version}} in its tag",
+      (text) => text === "" || text.length <= 400 && INSTALLER.test(text),
+    ],
+    read: (text) => !text ? undefined : text.includes("{{") ? text : `${text}:v{{.Version}}`,
   },
   imageJoinUrl: {
     key: "batuta.altlinux.org/image-join-url",

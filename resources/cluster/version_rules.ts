@@ -86,8 +86,10 @@ function checkDowngrade(
   refuse: Refuse,
   context: RuleContext,
 ): void {
-  const initial = context.find(ClusterConfigVersion, metadata.id)?.spec.version.replace(/^v/, "");
-  const first = parseVersion(initial ?? "");
+  const { version = "", initialVersion } = context.find(ClusterConfigVersion, metadata.id)?.spec ??
+    {};
+  const initial = (initialVersion || version).replace(/^v/, "");
+  const first = parseVersion(initial);
   const wanted = parseVersion(talosOf(offered));
   if (first === undefined || wanted === undefined) return;
   if (!isOlderRelease(wanted, first)) return;

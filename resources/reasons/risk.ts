@@ -41,6 +41,10 @@ export const RiskReason = defineReasons({
     "The new image lacks the overlay with the firmware and bootloader of a single-board computer.",
     "Add the overlay to the schematic that the machine's annotation names.",
   ),
+  OverlayChanged: risk(
+    "The new image has another overlay, or other overlay options. A board that does not boot with them has no fallback.",
+    "Try the overlay on one board, and acknowledge the risk.",
+  ),
   ImageLosesArguments: risk(
     "The new image lacks a kernel argument or configuration with which the machine reaches the server.",
     "Add the argument to the machine's KernelArgs, or acknowledge the risk if the machine can do without it.",
@@ -55,7 +59,7 @@ export const RiskReason = defineReasons({
   ),
   CustomInstallerReplaced: risk(
     "An upgrade would replace a custom Talos image with one from the image factory.",
-    "Name your images in imageFactory.installerImage, or give the machine an equivalent schematic and acknowledge the risk.",
+    "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage, or give the machine an equivalent schematic and acknowledge the risk.",
   ),
   SecureBootSignerChanged: risk(
     "The new image may be signed with other keys. The firmware would refuse it, or the TPM would not unlock the disks.",

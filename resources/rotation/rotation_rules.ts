@@ -29,7 +29,11 @@ const checkCluster: Rule<DescMessage> = ({ metadata: { id } }, refuse, context) 
   }
   const contract = context.find(ClusterConfigVersion, id)?.spec.version ?? "";
   if (/^v?1\.[0-6]\b/.test(contract)) {
-    refuse("the cluster", "must have been created with Talos 1.7 or newer", contract);
+    refuse(
+      "the cluster",
+      "must have been created with Talos 1.7 or newer, or have its version contract raised",
+      contract,
+    );
   }
 };
 

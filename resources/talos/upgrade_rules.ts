@@ -2,11 +2,20 @@
 
 /** Validates system extensions, kernel arguments and health checks. @module */
 
+import type { Metadata, Refuse } from "../../cosi/resource.ts";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { printDuration } from "../../lang/duration.ts";
+import { SETTINGS, settingsOf } from "../cluster/settings.ts";
 import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
-import { defineRules, onWrite, requireLabel, requireMachineId } from "../rules.ts";
+import {
+  annotationField,
+  defineRules,
+  onWrite,
+  requireLabel,
+  requireMachineId,
+  type RuleContext,
+} from "../rules.ts";
 import { ExtensionsConfiguration } from "./extensions_configuration.ts";
 import { KernelArgs } from "./kernel_args.ts";
 
@@ -87,6 +96,23 @@ export const kernelArgsRules = defineRules({
     }),
   ],
 });
+
+/** Checks the overlay and the kernel arguments in the annotations of a cluster, a set or a node. */
+export function checkImageSettings(
+  { metadata }: { readonly metadata: Metadata },
+  refuse: Refuse,
+  { problemOf }: RuleContext,
+): void {
+  const { overlay, kernelArgs = "" } = settingsOf(metadata);
+  const problem = overlay && problemOf.overlay(overlay);
+  if (problem) refuse(annotationField(SETTINGS.overlay.key), problem);
+  const name = splitArguments([kernelArgs]).find(isReservedKernelArgument)?.split("=", 1)[0];
+  if (name === undefined) return;
+  refuse(
+    annotationField(SETTINGS.kernelArgs.key),
+    `must not set ${name}: the machine needs this argument to connect to the server`,
+  );
+}
 
 /** Rules of a KubernetesHealthCheck. */
 export const healthCheckRules = defineRules({

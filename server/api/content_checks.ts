@@ -27,6 +27,7 @@ import { isPublicCaBundle } from "../../rpc/stream/client_certificate.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
 import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
+import { parseOverlay } from "../../talos/config/schematic_text.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 
@@ -35,6 +36,7 @@ const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
     refusalOf(() => checkUserPatch(text)) ?? refusalOf(() => rejectPaddedAddresses(text)),
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
+  overlay: (text) => refusalOf(() => parseOverlay(text)),
   gitUrl: (text) => refusalOf(() => parseGitUrl(text)),
   // A failed `ssh-keyscan` must not result in trusting the first key that is presented.
   hostKeys: (text) =>

@@ -19,6 +19,7 @@ import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_ver
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
@@ -126,7 +127,8 @@ async function addExamples(
   exampleSecrets ??= generateBundle({ contract: parseContract("v1.6"), nowMs })
     .then((bundle) => new TextEncoder().encode(bundleToJson(bundle)));
   ensure(ClusterSecret, { data: await exampleSecrets });
-  ensure(ClusterConfigVersion, { version: formatContract(parseContract(version)) });
+  const contract = parseContract(settingsOf(cluster.metadata).contract ?? version);
+  ensure(ClusterConfigVersion, { version: formatContract(contract) });
   ensure(TalosConfig, {});
   ensure(LoadBalancerConfig, { siderolinkEndpoint: "https://[fd00::1]:10000" });
   derive(state, ClusterMachine, id, { labels, spec: { kubernetesVersion } });

@@ -15,7 +15,12 @@ import {
 import { isSameSchematic } from "../../controllers/upgrade/system_image.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, replaceResource } from "../../cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
+import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import type { Difference } from "./newer_versions.ts";
@@ -35,7 +40,14 @@ export function findOtherSchematic(
 ): Difference[] {
   const { installed, adopted } = peekResource(state, MachineUpgrade, machine)?.spec ?? {};
   const desired = peekResource(state, SchematicConfiguration, machine)?.spec.schematicId;
-  const source = installSourceOf(peekResource(state, ClusterConfigVersion, cluster), UNPINNED);
+  const node = peekResource(state, MachineSetNode, machine)?.metadata;
+  const set = peekResource(state, MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "")?.metadata;
+  const settings = settingsOf(peekResource(state, Cluster, cluster)?.metadata, set, node);
+  const source = installSourceOf(
+    peekResource(state, ClusterConfigVersion, cluster),
+    UNPINNED,
+    settings,
+  );
   // An adopted machine already ran a different image before the backup.
   if (!installed || desired === undefined || adopted || !namesSchematic(source.template)) return [];
   if ([installed.schematic, desired].some((id) => isSameSchematic(id, running))) return [];

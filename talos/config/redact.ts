@@ -55,6 +55,13 @@ const SECRET_PATHS: Readonly<Record<string, readonly string[]>> = {
   WireguardConfig: ["privateKey", "peers.*.presharedKey"],
 };
 
+/** Whether the value at a path of a document is always a secret. */
+export function isSecretPath(kind: string, path: readonly string[]): boolean {
+  return (SECRET_PATHS[kind] ?? []).map((pattern) => pattern.split(".")).some((steps) =>
+    steps.length === path.length && steps.every((step, at) => step === "*" || step === path[at])
+  );
+}
+
 /**
  * Redacts a configuration.
  *

@@ -2,9 +2,13 @@
 
 /** Parses and edits the YAML of a schematic. Unknown fields are preserved. @module */
 
-import { codeOf } from "../../base/errors.ts";
+import { isDeepStrictEqual } from "node:util";
+import { CodedError, codeOf } from "../../base/errors.ts";
 import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
 import { parseSimpleYaml } from "./yaml_read.ts";
+
+/** What the imager, the factory and a bare-metal provider add to an image by themselves. */
+export const GENERATED_EXTENSIONS = ["modules.dep", "embedded-config", "metal-agent"];
 
 /** A YAML mapping. */
 export type Tree = Readonly<Record<string, unknown>>;
@@ -42,6 +46,48 @@ export function schematicParts(text: string): SchematicParts {
     args: texts(extraKernelArgs),
     overlay: String(treeOf(overlay).name ?? ""),
   };
+}
+
+/** The overlay of a schematic, if it has one. */
+export function overlayOf(text: string): Tree | undefined {
+  const overlay = treeOf(readTree(text).overlay);
+  return overlay.name ? overlay : undefined;
+}
+
+const MAX_OVERLAY_LENGTH = 16 << 10;
+
+/**
+ * Reads the overlay that a user has written.
+ *
+ * @throws CodedError `invalidArgument`
+ */
+export function parseOverlay(text: string): Tree {
+  const refusal = (rule: string) => new CodedError("invalidArgument", rule);
+  if (text.length > MAX_OVERLAY_LENGTH) throw refusal("must be at most 16 KiB");
+  const value = parseSimpleYaml(text);
+  const { name, image, options, ...others } = treeOf(value);
+  if (value !== treeOf(value) || Object.keys(others).length > 0) {
+    throw refusal("must be a YAML mapping with only the keys name, image and options");
+  }
+  const isNamed = [name, image].every((each) => typeof each === "string" && each !== "");
+  if (!isNamed && (name !== undefined || image !== undefined)) {
+    throw refusal(
+      "must have both a name and an image, such as rpi_generic and siderolabs/sbc-raspberrypi, or neither",
+    );
+  }
+  if (options !== undefined && options !== treeOf(options)) {
+    throw refusal("must have a mapping as its options");
+  }
+  return treeOf(value);
+}
+
+/** Replaces fields of the overlay. A schematic that has these values keeps its text. */
+export function changeOverlay(text: string, fields: Tree | undefined): string {
+  if (fields === undefined) return text;
+  const { owner: _, ...schematic } = readTree(text);
+  const overlay = { ...treeOf(schematic.overlay), ...fields };
+  const changed = writeYaml({ ...schematic, overlay } as YamlValue);
+  return isDeepStrictEqual(schematicContent(changed), schematicContent(text)) ? text : changed;
 }
 
 /** The machine configuration that a schematic embeds; empty for none. */

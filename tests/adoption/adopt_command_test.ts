@@ -191,7 +191,10 @@ async function refusesBadClusters(server: ServerProcess): Promise<void> {
       /several Kubernetes versions/,
     ],
     [{ workers: 0, talosVersion: "v1.12.3" }, /spec.talosVersion.* is not offered/],
-    [{ workers: 0, patches: [access] }, /without changing it:\n.*the role os:admin/],
+    [
+      { workers: 0, patches: [access] },
+      /without changing it:\n.*the role os:admin.*--pod-admin keep/,
+    ],
   ];
   for (const [options, message] of cases) {
     await using site = await startUnmanagedCluster(server, { pace: paceAt(500), ...options });

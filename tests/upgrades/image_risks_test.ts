@@ -116,7 +116,7 @@ Deno.test("a risky image or downgrade waits for consent", async (t) => {
       pace: paceAt(100),
       schematic: false,
       contract: "v1.11",
-      patches: ["machine: {install: {image: 'registry.example/boards/installer:v1.12.11'}}"],
+      patches: ["machine: {install: {image: 'registry.example/boards/installer:latest'}}"],
     });
     const talosconfig = server.configPath.replace(/[^/]+$/, "talosconfig");
     await Deno.writeTextFile(talosconfig, own.talosconfig);
@@ -138,5 +138,22 @@ Deno.test("a risky image or downgrade waits for consent", async (t) => {
     await untilNoAcknowledgement();
     const upgrades = await findResources(state, MachineUpgrade);
     deepStrictEqual(upgrades.flatMap(({ spec }) => spec.imageRisks), []);
+  });
+
+  await step("an installer with a version in its tag is upgraded from its repository", async () => {
+    await using own = await startStandaloneCluster({
+      name: "own",
+      pace: paceAt(100),
+      schematic: false,
+      patches: ["machine: {install: {image: 'registry.example/boards/installer:v1.12.11'}}"],
+    });
+    const talosconfig = server.configPath.replace(/[^/]+$/, "talosconfig");
+    await Deno.writeTextFile(talosconfig, own.talosconfig);
+    const adopt = ["cluster", "adopt", "--talosconfig", talosconfig, "--yes"];
+    match(await run(server, 0, ...adopt, "--keep-locked"), /installer-image \(all nodes\)/);
+    await createResource(state, ClusterMaintenance, "own", { controlPlaneWatch: "0s" });
+    await run(server, 0, ...adopt);
+    doesNotMatch(await upgrade(0, "own", "--talos", "1.12.12"), /Risk/);
+    strictEqual(own.machines[0]?.installation?.image, "registry.example/boards/installer:v1.12.12");
   });
 });

@@ -19,12 +19,15 @@ import { tearDownWithoutReset } from "../cluster/detach_removal.ts";
 import { withSecretRedacted } from "../join_token/join_token.ts";
 import { type FoundNodes, type ReadNode, reconfigure, unreachable } from "./nodes.ts";
 import { findJoinToken } from "./resources.ts";
+import { deleteSecrets } from "./secrets.ts";
 import { type AdoptingServer, type Target, waitForRemoval } from "./server.ts";
 
 /** The work of an abort. */
 export interface AbortPlan {
   readonly name: string;
   readonly token: string | undefined;
+  /** Otherwise, secrets under this name may belong to a deleted cluster. */
+  readonly hasBegun: boolean;
   /** The machines that the token admits, except those of other clusters. */
   readonly machineIds: readonly string[];
   /** The nodes that have the join documents of this adoption. */
@@ -68,6 +71,7 @@ export async function planAbort(
   return {
     name,
     token: secret,
+    hasBegun: cluster !== undefined || secret !== undefined,
     machineIds,
     nodes: nodes.filter(({ config }) => secret !== undefined && config.includes(secret)),
     failures,
@@ -85,6 +89,7 @@ export async function executeAbort(server: AdoptingServer, plan: AbortPlan): Pro
   await tearDownWithoutReset(state, name);
   await waitForRemoval(server, name);
   await removeResource(state, ImportedClusterSecret, name);
+  if (plan.hasBegun) await deleteSecrets(server.channel, name);
   say("the cluster is removed from the server");
   for (const node of plan.nodes) {
     await reconfigure(node, withoutJoinDocuments(node.config));

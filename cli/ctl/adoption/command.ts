@@ -24,10 +24,14 @@ export function adoptCommand(): CommandUnknownOpts {
     )
     .option("--name <name>", "name of the cluster on this server (default: its name in Talos)")
     .option("--grpc-tunnel", "send WireGuard packets over gRPC, for networks that block UDP")
+    .addOption(
+      new Option("--pod-admin <choice>", "what happens to the role os:admin, if pods have it")
+        .choices(["keep", "remove"] as const),
+    )
     .option("--keep-locked", "stop before the last step, which unlocks the cluster")
     .addOption(
       new Option("--abort", "undo an adoption that is not finished")
-        .conflicts(["keepLocked", "grpcTunnel"]),
+        .conflicts(["keepLocked", "grpcTunnel", "podAdmin"]),
     )
     .addOption(dryRunOption())
     .addOption(yesOption())

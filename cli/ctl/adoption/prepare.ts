@@ -6,13 +6,15 @@ import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
+import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_VERSION_CONTRACT } from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { withJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
-import { planAdoption } from "../../../talos/config/adoption/plan.ts";
+import { type Finding, planAdoption } from "../../../talos/config/adoption/plan.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { planChanges, refusalOf } from "../plan/change_set.ts";
@@ -23,12 +25,19 @@ import {
   mapNodes,
   type ReadNode,
 } from "./nodes.ts";
+import { describePodAdmin, POD_ADMIN } from "./print.ts";
 import { type Adoption, changesOf } from "./resources.ts";
 import type { AdoptingServer, Target } from "./server.ts";
+import { deriveSettings } from "./settings.ts";
 
 /** The option `--grpc-tunnel`. */
 export interface TunnelOptions {
   readonly grpcTunnel?: boolean;
+}
+
+/** The options that affect the plan. */
+export interface PrepareOptions extends TunnelOptions {
+  readonly podAdmin?: "keep" | "remove";
 }
 
 /** The documents that connect a node to the server. */
@@ -80,6 +89,22 @@ function checkTarget({ name, cluster, members }: Target, adoption: Adoption): vo
   );
 }
 
+/** An adoption that has begun keeps its choice. */
+function choosePodAdmin({ name, cluster }: Target, { podAdmin }: PrepareOptions) {
+  if (cluster === undefined) return podAdmin;
+  const stored = settingsOf(cluster.metadata).podAdmin;
+  if (stored !== undefined && stored === (podAdmin ?? stored)) return stored;
+  if (!isImporting(cluster.metadata)) return podAdmin;
+  throw refusal(name, "its adoption began with another --pod-admin; undo it with --abort");
+}
+
+function askAboutPodAdmin({ podAdmin, podAdminChoice, machines }: Adoption): Finding[] {
+  if (podAdmin === undefined || podAdminChoice !== undefined) return [];
+  const message = `${describePodAdmin(podAdmin)}; pass "--pod-admin keep" (${POD_ADMIN.keep}) ` +
+    `or "--pod-admin remove" (${POD_ADMIN.remove})`;
+  return [{ message, machines: machines.map(({ name }) => name) }];
+}
+
 /**
  * Plans the adoption. A plan without blockers has passed the server's validation and each node's
  * dry run.
@@ -88,7 +113,7 @@ export async function prepareAdoption(
   { state, channel }: AdoptingServer,
   found: FoundNodes,
   target: Target,
-  options: TunnelOptions,
+  options: PrepareOptions,
 ): Promise<Adoption> {
   await checkNodes(found);
   const join = await joinDocumentsOf(state, "dry-run", options);
@@ -97,13 +122,20 @@ export async function prepareAdoption(
   const offered = await findResources(state, OfferedTalosVersion);
   const release = offered.find(({ metadata }) => metadata.id === plan.talosVersion) ??
     offered.find((each) => talosOf(each) === plan.talosVersion);
+  const installer = sourcesOf((await findResources(state, FeaturesConfig))[0])?.installerImage ??
+    "";
   const adoption = {
     ...plan,
     name: target.name,
     release: release?.metadata.id ?? plan.talosVersion,
+    settings: deriveSettings(plan, installer === "" || installer.includes(".Schematic")),
+    podAdminChoice: plan.podAdmin && choosePodAdmin(target, options),
   };
   checkTarget(target, adoption);
-  if (plan.blockers.length > 0) return adoption;
+  const open = askAboutPodAdmin(adoption);
+  if (plan.blockers.length + open.length > 0) {
+    return { ...adoption, blockers: [...plan.blockers, ...open] };
+  }
   if (target.cluster === undefined) {
     const refused = refusalOf(await planChanges(channel, changesOf(adoption)));
     if (refused !== undefined) throw refused;

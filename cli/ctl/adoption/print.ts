@@ -3,6 +3,7 @@
 /** Formats the plan of an adoption. @module */
 
 import { oneLine } from "../../../base/words.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import type { Finding } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
@@ -17,16 +18,55 @@ export function formatFindings(findings: readonly Finding[], nodeCount: number):
   }).join("");
 }
 
-function formatPatch({ name, machines }: Adoption, patch: DerivedPatch, withText: boolean): string {
-  const { machineId, machineType, text, shown } = patch;
-  const scope = machines.find(({ id }) => id === machineId)?.name ??
-    (machineType === undefined
-      ? "all nodes"
-      : machineType === "worker"
-      ? "workers"
-      : "control planes");
-  const credentials = shown === text ? "" : ", contains credentials";
-  const head = `\n  ${patchResourceOf(name, patch).id} (${scope}${credentials})`;
+/** What each value of `--pod-admin` means. */
+export const POD_ADMIN = {
+  keep: "they can still read the cluster's keys, and upgrade or reset nodes without the server; " +
+    "so can everyone who may run a pod there",
+  remove: "they lose the role after the unlock, without a reboot, and keep their other roles; " +
+    "in-cluster upgrade tools stop working, and the server does the upgrades",
+};
+
+/** Says which pods have the role `os:admin`. */
+export function describePodAdmin(namespaces: readonly string[]): string {
+  return `pods in ${
+    namespaces.join(", ") || "no namespace"
+  } have the role os:admin in the Talos API`;
+}
+
+function scopeOf(
+  { machines }: Adoption,
+  { machineId, machineType }: Pick<DerivedPatch, "machineId" | "machineType">,
+): string {
+  const role = machineType === "worker" ? "workers" : machineType && "control planes";
+  return machines.find(({ id }) => id === machineId)?.name ?? role ?? "all nodes";
+}
+
+function formatSettings(adoption: Adoption): string[] {
+  const { settings, secrets, podAdmin, podAdminChoice: choice } = adoption;
+  const lines = settings.map((setting) => {
+    const { name, items } = setting;
+    const label = name === "extensions" ? name : SETTINGS[name].key.replace(/.*\//, "");
+    return `${label} (${scopeOf(adoption, setting)}): ${
+      items.join(" ").replace(/\s+/g, " ").trim()
+    }`;
+  });
+  if (podAdmin && (choice === "keep" || choice === "remove")) {
+    lines.push(`pod-admin ${choice}: ${describePodAdmin(podAdmin)}; ${POD_ADMIN[choice]}`);
+  }
+  const sections = {
+    "Settings": lines,
+    "Credentials, stored as write-only secrets": [...secrets.keys()],
+  };
+  return Object.entries(sections).filter(([, items]) => items.length > 0).map(([title, items]) =>
+    `${title}:${items.map((item) => `\n  ${oneLine(item)}`).join("")}`
+  );
+}
+
+function formatPatch(adoption: Adoption, patch: DerivedPatch, withText: boolean): string {
+  const { stored, shown } = patch;
+  const credentials = shown === stored ? "" : ", contains credentials that cannot be secrets";
+  const { id } = patchResourceOf(adoption.name, patch);
+  const head = `\n  ${id} (${scopeOf(adoption, patch)}${credentials})`;
   return withText ? `${head}\n${shown.trimEnd().replace(/^/gm, "    ")}` : head;
 }
 
@@ -42,6 +82,7 @@ export function formatAdoption(adoption: Adoption, { dryRun = false }): string {
     `Endpoint ${adoption.endpoint}, version contract ${formatContract(contract)}`,
     createTable(["node", "address", "role", "uuid"], { bold: false }).render(rows).trimEnd(),
     `Config patches:${texts.join("") || " none"}`,
+    ...formatSettings(adoption),
     ...(notes.length === 0 ? [] : [`Not carried over:${formatFindings(notes, machines.length)}`]),
     ...(adoption.blockers.length > 0 ? [] : [
       "Each node accepts its generated configuration without a reboot. It equals the running one,\n" +

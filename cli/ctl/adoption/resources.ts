@@ -28,6 +28,7 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_FOR_MACHINES,
   ANNOTATION_IMPORT_IN_PROGRESS,
+  ANNOTATION_SECRETS,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -37,22 +38,27 @@ import {
 } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
 import { whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import type { AdoptionPlan } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";
-import { NAME_ANNOTATION, setIdOf, weightedIdOf } from "../../../templates/ids.ts";
+import { extensionsIdOf, NAME_ANNOTATION, setIdOf, weightedIdOf } from "../../../templates/ids.ts";
 import { clusterSpecOf, setSpecOf } from "../../../templates/specs.ts";
 import { withSecretRedacted } from "../join_token/join_token.ts";
 import { applyChange } from "../plan/change_set.ts";
 import type { ReadNode } from "./nodes.ts";
+import type { DerivedSetting } from "./settings.ts";
 
 /** A plan, and the names that the cluster gets on the server. */
 export interface Adoption extends AdoptionPlan<ReadNode> {
   readonly name: string;
   /** The ID of the offered Talos version that the nodes run. */
   readonly release: string;
+  readonly settings: readonly DerivedSetting[];
+  /** Absent if no pod has the role `os:admin`, or the user has not chosen yet. */
+  readonly podAdminChoice: string | undefined;
 }
 
 interface Wanted {
@@ -78,20 +84,45 @@ function setOf(cluster: string, machineType: MachineType): string {
   return setIdOf(cluster, { kind: ROLES[machineType].kind });
 }
 
-/** The ConfigPatch for a derived patch. */
-export function patchResourceOf(cluster: string, patch: DerivedPatch): Wanted {
-  const { machineId, machineType, isPreparation, text } = patch;
-  const { name, weight } = isPreparation ? PREPARATION : ADOPTED;
-  const labels = {
+type Scope = Pick<DerivedPatch, "machineId" | "machineType">;
+
+function scopeLabelsOf(cluster: string, { machineId, machineType }: Scope): Record<string, string> {
+  return {
     [LABEL_CLUSTER]: cluster,
     ...(machineType === undefined ? {} : { [LABEL_MACHINE_SET]: setOf(cluster, machineType) }),
     ...(machineId === undefined ? {} : { [LABEL_CLUSTER_MACHINE]: machineId }),
   };
+}
+
+/** The ConfigPatch for a derived patch. */
+export function patchResourceOf(cluster: string, patch: DerivedPatch): Wanted {
+  const { isPreparation, stored, secrets } = patch;
+  const { name, weight } = isPreparation ? PREPARATION : ADOPTED;
+  const labels = scopeLabelsOf(cluster, patch);
   return wanted(ConfigPatch, weightedIdOf(weight, labels, name), {
-    spec: { data: text },
+    spec: { data: stored },
     labels,
-    annotations: { [NAME_ANNOTATION]: name },
+    annotations: {
+      [NAME_ANNOTATION]: name,
+      ...secrets.length > 0 && { [ANNOTATION_SECRETS]: secrets.join(",") },
+    },
   });
+}
+
+/** They have the IDs that a template would give them. */
+function extensionsOf({ name, settings }: Adoption): Wanted[] {
+  return settings.filter((each) => each.name === "extensions").map((setting) => {
+    const labels = scopeLabelsOf(name, setting);
+    const spec = { extensions: [...setting.items] };
+    return wanted(ExtensionsConfiguration, extensionsIdOf(labels), { spec, labels });
+  });
+}
+
+function annotationsOf(settings: readonly DerivedSetting[], scope: Scope): Record<string, string> {
+  return Object.fromEntries(settings.flatMap(({ name, items, machineId, machineType }) => {
+    const isOwn = machineId === scope.machineId && machineType === scope.machineType;
+    return isOwn && name !== "extensions" ? [[SETTINGS[name].key, items.join(" ")]] : [];
+  }));
 }
 
 function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, string>) {
@@ -103,6 +134,7 @@ function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, s
     }),
     annotations: {
       ...marks,
+      ...annotationsOf(plan.settings, {}),
       [ANNOTATION_VERSION_CONTRACT]: formatContract(plan.contract),
       [SETTINGS.endpoint.key]: plan.endpoint,
       ...(plan.clusterName === name ? {} : { [SETTINGS.talosClusterName.key]: plan.clusterName }),
@@ -111,20 +143,24 @@ function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, s
 }
 
 /** The patches come before the machines, so that no configuration is generated without them. */
-function partsOf({ name, patches, machines }: Adoption): Wanted[] {
+function partsOf(adoption: Adoption): Wanted[] {
+  const { name, patches, machines, settings } = adoption;
   const labelsOf = (role: MachineType) => ({ [LABEL_CLUSTER]: name, [ROLES[role].label]: "" });
   return [
     ...[...new Set(machines.map(({ machineType }) => machineType))].sort().map((role) =>
       wanted(MachineSet, setOf(name, role), {
         spec: setSpecOf(ROLES[role]),
         labels: labelsOf(role),
+        annotations: annotationsOf(settings, { machineType: role }),
       })
     ),
     ...patches.map((patch) => patchResourceOf(name, patch)),
+    ...extensionsOf(adoption),
     ...machines.map(({ id, machineType: role }) =>
       wanted(MachineSetNode, id, {
         spec: {},
         labels: { ...labelsOf(role), [LABEL_MACHINE_SET]: setOf(name, role) },
+        annotations: annotationsOf(settings, { machineId: id }),
       })
     ),
   ];
@@ -132,14 +168,25 @@ function partsOf({ name, patches, machines }: Adoption): Wanted[] {
 
 /** The resources for the server to validate, as those of a new cluster. */
 export function changesOf(adoption: Adoption): Change[] {
-  return [wanted(Cluster, adoption.name, clusterOf(adoption, {})), ...partsOf(adoption)].map((
+  // The secrets do not exist yet.
+  const patches = adoption.patches.map((patch) => ({ ...patch, stored: patch.text, secrets: [] }));
+  const parts = partsOf({ ...adoption, patches });
+  return [wanted(Cluster, adoption.name, clusterOf(adoption, {})), ...parts].map((
     { type, id, content },
   ) => applyChange(draftOf(type, newMetadata(type, id), content)));
 }
 
-/** Stores the secrets, the locked cluster, its machine sets, patches and machines. */
-export async function writeResources(state: State, adoption: Adoption): Promise<void> {
-  const { name, bundle } = adoption;
+/**
+ * Stores the secrets, the locked cluster, its machine sets, patches and machines.
+ *
+ * @param writeSecrets Stores the write-only secrets, once the cluster is known to be the adoption's.
+ */
+export async function writeResources(
+  state: State,
+  adoption: Adoption,
+  writeSecrets: () => Promise<void> = () => Promise.resolve(),
+): Promise<void> {
+  const { name, bundle, podAdminChoice } = adoption;
   const cluster = await findResource(state, Cluster, name);
   if (cluster !== undefined && !isImporting(cluster.metadata)) {
     throw new CodedError(
@@ -152,15 +199,26 @@ export async function writeResources(state: State, adoption: Adoption): Promise<
     await createResource(state, ImportedClusterSecret, name, {
       spec: { data: bundleToYaml(bundle) },
     });
-    const marks = { [ANNOTATION_CLUSTER_LOCKED]: "", [ANNOTATION_IMPORT_IN_PROGRESS]: "" };
+    const marks = {
+      [ANNOTATION_CLUSTER_LOCKED]: "",
+      [ANNOTATION_IMPORT_IN_PROGRESS]: "",
+      ...podAdminChoice && { [SETTINGS.podAdmin.key]: podAdminChoice },
+    };
     await createResource(state, Cluster, name, clusterOf(adoption, marks));
   }
+  await writeSecrets();
   const parts = partsOf(adoption);
   const ids = new Set(parts.map(({ id }) => id));
   const stored = await findResources(state, ConfigPatch, selectionOf({ [LABEL_CLUSTER]: name }));
   for (const { metadata: { id, annotations } } of stored) {
     const isOwn = [PREPARATION.name, ADOPTED.name].includes(annotations[NAME_ANNOTATION] ?? "");
     if (isOwn && !ids.has(id)) await removeResource(state, ConfigPatch, id);
+  }
+  const ofCluster = selectionOf({ [LABEL_CLUSTER]: name });
+  for (const { metadata } of await findResources(state, ExtensionsConfiguration, ofCluster)) {
+    const { id, labels } = metadata;
+    if (id !== extensionsIdOf(labels) || ids.has(id)) continue;
+    await removeResource(state, ExtensionsConfiguration, id);
   }
   for (const { type, id, content } of parts) await putResource(state, type, { id, ...content });
 }

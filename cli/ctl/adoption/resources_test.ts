@@ -24,13 +24,19 @@ import { type Adoption, writeJoinToken, writeResources } from "./resources.ts";
 const contract = parseContract("v1.6");
 const bundle = await generateBundle({ contract, nowMs: Date.now() });
 const [PLANE, WORKER] = ["1", "2"].map((last) => `0c9f4e1e-52a4-4c0c-9a43-0b7f7c1d000${last}`);
-const SHARED: DerivedPatch = { isPreparation: false, text: "machine: {}\n", shown: "" };
+const SHARED: DerivedPatch = {
+  isPreparation: false,
+  text: "",
+  stored: "machine: {}\n",
+  secrets: [],
+  shown: "",
+};
 
 /** The fields of a plan that the resources are made of. */
 function adoptionWith(...patches: DerivedPatch[]): Adoption {
   return {
     ...{ name: "old", clusterName: "old", endpoint: "https://192.0.2.1:6443", bundle, contract },
-    ...{ release: "1.12.11", kubernetesVersion: "1.34.1", patches },
+    ...{ release: "1.12.11", kubernetesVersion: "1.34.1", patches, settings: [] },
     machines: [{ id: PLANE, machineType: "controlplane" }, { id: WORKER, machineType: "worker" }],
   } as unknown as Adoption;
 }

@@ -15,13 +15,13 @@ import { readWait } from "../usage.ts";
 import { executeAbort, planAbort } from "./abort.ts";
 import { type AccessOptions, readAccess } from "./access.ts";
 import { findNodes, type FoundNodes } from "./nodes.ts";
-import { prepareAdoption, type TunnelOptions } from "./prepare.ts";
+import { prepareAdoption, type PrepareOptions } from "./prepare.ts";
 import { formatAdoption, formatFindings } from "./print.ts";
 import { type AdoptingServer, findTarget, type Target } from "./server.ts";
 import { executeAdoption } from "./steps.ts";
 
 /** The options of the command. */
-export interface AdoptOptions extends AccessOptions, TunnelOptions, ReviewOptions, WaitOptions {
+export interface AdoptOptions extends AccessOptions, PrepareOptions, ReviewOptions, WaitOptions {
   readonly name?: string;
   readonly keepLocked?: boolean;
   readonly abort?: boolean;

@@ -21,6 +21,7 @@ import { hostOf } from "../../../talos/config/generate/input.ts";
 import { mapNodes, reconfigure } from "./nodes.ts";
 import { joinDocumentsOf, type TunnelOptions } from "./prepare.ts";
 import { type Adoption, writeJoinToken, writeResources } from "./resources.ts";
+import { writeSecrets } from "./secrets.ts";
 import { type AdoptingServer, waitUntil } from "./server.ts";
 import { verifyOnServer } from "./verify.ts";
 
@@ -89,7 +90,11 @@ export async function executeAdoption(
   options: TunnelOptions & { readonly keepLocked?: boolean },
 ): Promise<void> {
   const { state, say } = server;
-  await writeResources(state, adoption);
+  await writeResources(
+    state,
+    adoption,
+    () => writeSecrets(server.channel, adoption.name, adoption.secrets),
+  );
   const join = await joinDocumentsOf(state, await writeJoinToken(state, adoption), options);
   say("the cluster is stored on the server, and locked");
   if (usesBalancer(adoption)) await checkBalancer(server, adoption);

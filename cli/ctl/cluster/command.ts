@@ -114,6 +114,17 @@ function imagesCommand(): CommandUnknownOpts {
     );
 }
 
+function contractCommand(): CommandUnknownOpts {
+  return onCluster("contract", "show or raise the Talos version whose defaults a cluster has")
+    .option("--to <version>", "the new contract, such as v1.13; shows the plan and asks first")
+    .option("--dry-run", "show the plan of --to and change nothing")
+    .addOption(acceptRiskOption())
+    .addOption(yesOption())
+    .action(async (cluster, options) =>
+      (await import("./contract.ts")).runClusterContract(cluster, options)
+    );
+}
+
 function lockCommand(name: "lock" | "unlock", description: string): CommandUnknownOpts {
   const command = onCluster(name, description);
   if (name === "unlock") {
@@ -206,6 +217,7 @@ export function clusterCommand(): CommandUnknownOpts {
     releaseCommand(),
     manifestsCommand(),
     imagesCommand(),
+    contractCommand(),
     lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
     lockCommand("unlock", "allow changes to a locked cluster again"),
     protectCommand("protect", "turn on deletion protection, which allows all other changes"),

@@ -101,7 +101,7 @@ function replay(cluster: Exported, node: Node) {
 /** The patch files and `generate.sh`, by their paths. */
 export function generationFiles(cluster: Exported): Map<string, string> {
   const replayed = cluster.nodes.map((node) => replay(cluster, node));
-  const derived = derivePatches(replayed, new Set());
+  const derived = derivePatches(replayed);
   const [files, nameOf] = [new Map<string, string>(), fileNamer()];
   const add = (path: string, text: string): string => {
     files.set(path, text);

@@ -35,6 +35,7 @@ import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import { changedSettings } from "../../../talos/config/effects/settings.ts";
+import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { redactedText } from "./config_text.ts";
 
 /** The running configuration of a machine, and how the generated one differs. */
@@ -92,7 +93,9 @@ export async function readRunningConfig(
   const result = generationError === ""
     ? await compare(talos, target, text, data, signal)
     : { differences: [], reboots: false, error: generationError };
-  const redacted = redactedText(new TextEncoder().encode(text));
+  // The running configuration has the values of secrets where the generated one has them.
+  const header = secretsHeaderOf(new TextDecoder().decode(data));
+  const redacted = redactedText(new TextEncoder().encode(header + text));
   const check = create(ImportCheckSchema, { version: config.metadata.version, ...result });
   return { sha256, redacted, check };
 }

@@ -16,7 +16,7 @@ import { codeOf, formatError } from "../../../base/errors.ts";
 import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import { awaitsEndpoint } from "../../../resources/cluster/adoption.ts";
+import { awaitsEndpoint, hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -56,10 +56,13 @@ import { configFacts, parseDocuments } from "../../../talos/config/documents.ts"
 import { generateManagedBase } from "../../../talos/config/generate/managed.ts";
 import { endpointPatches } from "../../../talos/config/generate/endpoint_patch.ts";
 import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
+import { defaultLayout, type Layout } from "../../../talos/config/generate/layout.ts";
+import { withPodAdmin } from "../../../talos/config/pod_admin.ts";
 import type { SecretValue } from "../../../talos/config/secret_values.ts";
 import { factoryLoginOf, pinnedCredentials } from "../install/factory_credentials.ts";
 import { imageOfMachine, type InstallImageSource } from "../install/install_image.ts";
 import { type SiteSettings, withSite } from "../../../talos/config/site.ts";
+import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
 import { completeConfig } from "./complete_config.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
@@ -83,6 +86,7 @@ const INPUTS = {
   assignment: one(MachineAssignment),
   configSecrets: siblings(ConfigSecret, LABEL_CLUSTER),
   site: CLUSTER_SITE,
+  settings: MACHINE_SETTINGS,
   current: one(ClusterMachineConfig),
 };
 
@@ -136,7 +140,7 @@ export function planClusterMachineConfig(
         : ClusterReason.WaitingForDependency("the machine's host name and addresses"),
     );
   }
-  const image = imageOfMachine(genOptions, version, source);
+  const image = imageOfMachine(genOptions, version, source, facts.settings);
   if (image === undefined) {
     return wait(ClusterReason.WaitingForDependency("the machine's platform and schematic"));
   }
@@ -157,6 +161,8 @@ export function planClusterMachineConfig(
     generate(machine, { secrets, version, joinConfig }, [...own, ...texts], values, {
       address: addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint),
       clusterName: settingsOf(facts.cluster?.metadata).talosClusterName,
+      layout: facts.settings.secretDocuments,
+      hasPodAdmin: hasPodAdmin(facts.cluster?.metadata),
       image,
       disk,
       site: facts.site?.settings,
@@ -234,6 +240,8 @@ function generate(
   install: {
     readonly address: ClusterAddress;
     readonly clusterName: string | undefined;
+    readonly layout: Layout | undefined;
+    readonly hasPodAdmin: boolean;
     readonly image: string;
     readonly disk: string;
     readonly site: SiteSettings | undefined;
@@ -245,6 +253,10 @@ function generate(
 ): string {
   const { labels } = machine.metadata;
   const contract = parseContract(version.spec.version);
+  const { initialVersion } = version.spec;
+  // Raising the contract moves no secret: Talos's document for etcd encryption has no AES-CBC key.
+  const layout = install.layout ??
+    defaultLayout(initialVersion ? parseContract(initialVersion) : contract);
   const base = generateManagedBase({
     bundle: bundleOfMachine(secrets, LABEL_CONTROL_PLANE_ROLE in labels),
     clusterName: install.clusterName || (labels[LABEL_CLUSTER] ?? ""),
@@ -258,17 +270,19 @@ function generate(
     clusterDiscovery: install.isDiscoverable,
     kubernetesRegistry: sourcesOf(version)?.kubernetesRegistry ?? "",
     discoveryEndpoint: sourcesOf(version)?.discoveryEndpoint ?? "",
-  });
+  }, layout);
   const join = since(contract, 5) ? [joinConfig.spec.config?.config ?? ""] : [];
   const discovery = install.hasEmbeddedDiscovery ? [embeddedDiscoveryPatch(contract)] : [];
   // The base configuration already contains the validated install disk.
   const content = patches.map(withoutInstallDisk).filter((patch) => patch !== "");
   const own = patchedDiskSelector(content) === undefined ? [] : [WITHOUT_DISK_SELECTOR];
   const moved = LABEL_CONTROL_PLANE_ROLE in labels
-    ? endpointPatches(install.address, contract)
+    ? endpointPatches(install.address, contract, layout)
     : [];
   const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
-  const merged = apply(base, [...join, ...discovery, ...moved, ...content, ...own]);
+  const all = [...join, ...discovery, ...moved, ...content, ...own];
+  const applied = apply(base, all, initialVersion !== "");
+  const merged = install.hasPodAdmin ? withPodAdmin(applied) : applied;
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
   const { components } = machine.spec;
   const text = components === undefined ? patched : withVersions(patched, components);

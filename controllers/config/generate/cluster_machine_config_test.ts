@@ -9,6 +9,7 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
@@ -36,6 +37,7 @@ const NOTHING: ConfigFacts = {
   assignment: undefined,
   configSecrets: [],
   site: undefined,
+  settings: settingsOf(),
   factory: undefined,
   current: undefined,
 };

@@ -31,15 +31,19 @@ function volumePatch(name: string): string {
  *
  * @throws CodedError `invalidArgument` if a patch removes the key from STATE or EPHEMERAL.
  */
-export function applyWithEncryption(base: string, patches: readonly string[]): string {
+export function applyWithEncryption(
+  base: string,
+  patches: readonly string[],
+  isRaised = false,
+): string {
   let system = SYSTEM_VOLUMES.map(mainPatch);
-  let config = applyConvertedPatches(base, [...system, ...patches]);
+  let config = applyConvertedPatches(base, [...system, ...patches], isRaised);
   let documents = parseDocuments(config);
   // Talos refuses a volume with keys in both forms, so the server's key joins the user's document.
   const inDocuments = encryptedVolumes(documents.filter(({ kind }) => kind === "VolumeConfig"));
   if (SYSTEM_VOLUMES.some((name) => inDocuments.has(name))) {
     system = SYSTEM_VOLUMES.map((name) => (inDocuments.has(name) ? volumePatch : mainPatch)(name));
-    config = applyConvertedPatches(base, [...system, ...patches]);
+    config = applyConvertedPatches(base, [...system, ...patches], isRaised);
     documents = parseDocuments(config);
   }
   const encrypted = encryptedVolumes(documents);
@@ -55,5 +59,5 @@ export function applyWithEncryption(base: string, patches: readonly string[]): s
     .filter((name) => !encrypted.get(name)?.some(({ slot }) => slot === 0))
     .map(volumePatch);
   if (separate.length === 0) return config;
-  return applyConvertedPatches(base, [...system, ...separate, ...patches]);
+  return applyConvertedPatches(base, [...system, ...separate, ...patches], isRaised);
 }

@@ -23,6 +23,7 @@ import {
   isReservedKernelArgument,
   splitArguments,
 } from "../../../resources/talos/upgrade_rules.ts";
+import { parseOverlay, type Tree } from "../../../talos/config/schematic_text.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 
 /** An absent field keeps the value of the machine's original image. */
@@ -31,6 +32,8 @@ export interface ImageSettings {
   readonly args: readonly string[] | undefined;
   /** The base schematic, which provides the overlay, META and all other settings. */
   readonly schematic: string | undefined;
+  /** The fields that replace those of the overlay. */
+  readonly overlay?: Tree | undefined;
   /** A new value asks for an image with the server's present address. */
   readonly joinUrl?: string | undefined;
 }
@@ -58,6 +61,11 @@ export const RUNNING_SCHEMATIC = derived(
       .find((metadata) => metadata?.name === "schematic")?.extraInfo || undefined,
 );
 
+function argumentsOf(items: readonly string[] | string | undefined): string[] | undefined {
+  if (items === undefined) return undefined;
+  return splitArguments([items].flat()).filter((arg) => !isReservedKernelArgument(arg));
+}
+
 /** All requested image settings of a ClusterMachine. */
 export const IMAGE_SETTINGS = derived({
   extensions: REQUESTED_EXTENSIONS,
@@ -65,9 +73,8 @@ export const IMAGE_SETTINGS = derived({
   settings: MACHINE_SETTINGS,
 }, ({ extensions, args, settings }): ImageSettings => ({
   extensions,
-  args: args?.metadata.phase === "running"
-    ? splitArguments(args.spec.args).filter((arg) => !isReservedKernelArgument(arg))
-    : undefined,
+  args: argumentsOf(args?.metadata.phase === "running" ? args.spec.args : settings.kernelArgs),
+  overlay: settings.overlay === undefined ? undefined : parseOverlay(settings.overlay),
   schematic: settings.schematic,
   joinUrl: settings.imageJoinUrl,
 }));
@@ -75,8 +82,16 @@ export const IMAGE_SETTINGS = derived({
 /**
  * A hash of the requested settings; empty if there are none. It is stored, so it must stay stable.
  */
-export function settingsKey({ extensions, args, schematic, joinUrl }: ImageSettings): string {
-  if ((extensions ?? args ?? schematic ?? joinUrl) === undefined) return "";
-  const values = [extensions, args, schematic, ...joinUrl === undefined ? [] : [joinUrl]];
+export function settingsKey(
+  { extensions, args, schematic, joinUrl, overlay }: ImageSettings,
+): string {
+  if ((extensions ?? args ?? schematic ?? joinUrl ?? overlay) === undefined) return "";
+  const values = [
+    extensions,
+    args,
+    schematic,
+    ...joinUrl === undefined ? [] : [joinUrl],
+    ...overlay ? [overlay] : [],
+  ];
   return createHash("sha256").update(JSON.stringify(values)).digest("hex").slice(0, 16);
 }

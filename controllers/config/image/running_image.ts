@@ -12,6 +12,7 @@ import {
   TalosSecurityState,
 } from "../../../resources/talos_cache/runtime.ts";
 import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
+import { GENERATED_EXTENSIONS } from "../../../talos/config/schematic_text.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 
@@ -35,9 +36,6 @@ export interface RunningImage {
   readonly isSigned: boolean;
   readonly bootsUki: boolean;
 }
-
-/** What the imager, the factory and a bare-metal provider add to an image by themselves. */
-const GENERATED_EXTENSIONS = ["modules.dep", "embedded-config", "metal-agent"];
 
 /**
  * Whether the machine runs a Secure Boot image. The firmware may not enforce that, and a TPM key

@@ -14,10 +14,14 @@ import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
 import { isSameSchematic } from "../../upgrade/system_image.ts";
-import { type ImageSettings, settingsKey } from "./image_settings.ts";
+import type { ImageSettings } from "./image_settings.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { findExtensions } from "./renamed_extensions.ts";
-import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
+import {
+  changeOverlay,
+  changeSchematic,
+  schematicParts,
+} from "../../../talos/config/schematic_text.ts";
 import {
   differsOnlyInJoinToken,
   namesOtherServer,
@@ -108,12 +112,12 @@ export async function findSchematic(
   signal: AbortSignal,
 ): Promise<SchematicAnswer> {
   const { known, original, running, requested, isNamed } = question;
+  if (asksForOriginal(question)) return { id: running.id };
   if (!isNamed) {
-    const isPlain = settingsKey({ ...requested, joinUrl: undefined }) === "";
-    return known !== undefined || isPlain ? { id: known ?? original } : {
-      error: "extensions, kernel arguments and schematics need an image factory, " +
-        'and "imageFactory.installerImage" names images without {{.Schematic}}',
-    };
+    const { extensions, args } = requested;
+    const isPlain = !extensions?.length && !args?.length && !requested.schematic &&
+      !requested.overlay;
+    return known !== undefined || isPlain ? { id: known ?? original } : { error: NO_FACTORY };
   }
   if (known === running.id && running.hasVersion) return { id: known };
   try {
@@ -127,6 +131,33 @@ export async function findSchematic(
   }
 }
 
+/** Whether the settings only describe the image that the machine joined with, and still runs. */
+function asksForOriginal({ running, original, requested, isMoved }: SchematicQuestion): boolean {
+  const { extensions, args, overlay, schematic = original, joinUrl } = requested;
+  if (!running.isCurrent || schematic !== running.id || joinUrl !== undefined || isMoved) {
+    return false;
+  }
+  // Without its text, only the extensions of an image are known.
+  const { text = "" } = running;
+  if (text === "" && (args ?? overlay) !== undefined) return false;
+  const parts = schematicParts(text);
+  const present = text === "" ? running.extensions ?? [] : [...new Set(parts.extensions)];
+  const hasExtensions = extensions === undefined || extensions.length === present.length &&
+      present.every((name) =>
+        extensions.some((each) =>
+          findExtensions(each, [name]).length + findExtensions(name, [each]).length > 0
+        )
+      );
+  return hasExtensions && !changesArguments(parts.args, args) &&
+    changeOverlay(text, overlay) === text;
+}
+
+function changesArguments(present: readonly string[], requested: readonly string[] | undefined) {
+  if (requested === undefined) return false;
+  const kept = keptArguments(present, requested);
+  return requested.join(" ") !== present.filter((arg) => !kept.includes(arg)).join(" ");
+}
+
 async function ask(
   factory: SchematicPort,
   question: SchematicQuestion,
@@ -134,12 +165,15 @@ async function ask(
 ): Promise<SchematicAnswer> {
   const { running, requested, version, joinArgs } = question;
   const carried = await carriedExtensions(factory, question, signal);
-  const known = carried === undefined ? question.known : undefined;
+  // An image that no factory has built has no schematic that would keep its extensions.
+  const isLost = carried !== undefined || question.known === "" && !!requested.extensions?.length;
+  const known = isLost ? undefined : question.known;
   const sourceId = known ?? requested.schematic ?? question.original;
   const told = sourceId === running.id ? running.text : undefined;
   const source = told ??
     (isSameSchematic(sourceId, "") ? "" : await factory.read(sourceId, signal));
-  const parts = schematicParts(source);
+  const base = known === undefined ? changeOverlay(source, requested.overlay) : source;
+  const parts = schematicParts(base);
   const requestedNames = (known === undefined ? requested.extensions : undefined) ?? carried ??
     parts.extensions;
   const offered = requestedNames.length === 0
@@ -161,16 +195,17 @@ async function ask(
     problems.push(`${lacks} overlay "${parts.overlay}" for ${version}`);
   }
   const kept = keptArguments(parts.args, requested.args ?? []);
-  const usersArgs = parts.args.filter((arg) => !kept.includes(arg));
-  const hasOtherArgs = known === undefined &&
-    (requested.args ?? usersArgs).join(" ") !== usersArgs.join(" ");
+  const hasOtherArgs = known === undefined && changesArguments(parts.args, requested.args);
+  if (base !== source && parts.overlay === "") problems.push(NO_OVERLAY);
   if (hasOtherArgs && !question.takesArgs) problems.push(NO_OWN_COMMAND_LINE);
   if (problems.length > 0) return { error: problems.join("; ") };
   const runningText = sourceId === running.id ? source : running.text;
   const upload = (text: string) => factory.upload(new TextEncoder().encode(text), signal, version);
-  // A join token is removed from the image at the next upgrade, but never causes a reboot itself.
+  // The next upgrade removes a join token and adds the join arguments. Neither causes a reboot.
   const isRunning = (text: string): boolean =>
-    running.isCurrent && runningText !== undefined && differsOnlyInJoinToken(text, runningText);
+    running.isCurrent && runningText !== undefined && (differsOnlyInJoinToken(text, runningText) ||
+      requested.joinUrl === undefined && !question.isMoved &&
+        differsOnlyInJoinToken(text, rejoinSchematic(runningText, joinArgs) ?? runningText));
   const unchanged = async (): Promise<SchematicAnswer> => ({
     id: question.isMoved && source !== "" ? await upload(source) : sourceId,
   });
@@ -189,7 +224,7 @@ async function ask(
   );
   const isSame = !hasOtherArgs && extensions.join() === present.sort().join();
   const args = hasOtherArgs ? [...requested.args ?? [], ...kept] : parts.args;
-  const changed = isSame ? source : changeSchematic(source, args, extensions);
+  const changed = isSame ? base : changeSchematic(base, args, extensions);
   const siteArgs = missingFrom(changed, question.siteArgs ?? []);
   const text = rejoinSchematic(changed, [...joinArgs, ...siteArgs]) ?? changed;
   if (isRunning(text)) return { id: running.id };
@@ -222,7 +257,15 @@ export async function offeredNames(
     .flat().sort();
 }
 
+const NO_FACTORY = "extensions, kernel arguments, overlays and schematics need an image factory, " +
+  'but "imageFactory.installerImage" or the annotation batuta.altlinux.org/installer-image names ' +
+  "images without {{.Schematic}}; give the machine empty lists";
+
+const NO_OVERLAY =
+  "the machine's image has no overlay that could take options: add a name and an " +
+  "image to the annotation batuta.altlinux.org/overlay, or set it only on the boards";
+
 const NO_OWN_COMMAND_LINE =
   "kernel arguments need a machine that boots with the command line of its image " +
   "(by UEFI, or with machine.install.grubUseUKICmdline on Talos 1.12 or later): " +
-  "set that field in a patch, or remove its KernelArgs";
+  "set that field in a patch, or remove its KernelArgs or the annotation batuta.altlinux.org/kernel-args";

@@ -35,6 +35,7 @@ import { SchematicConfiguration } from "../../../resources/talos/schematic_confi
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { InstallerTemplate } from "../../../lang/distribution.ts";
 import { talosMinor } from "../../../lang/version.ts";
+import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { IMAGE_SETTINGS, RUNNING_SCHEMATIC, settingsKey } from "./image_settings.ts";
 import {
   type InstallImageSource,
@@ -80,6 +81,7 @@ export type SchematicFacts = FactsOf<typeof INPUTS> & {
 const CHANGE_INPUTS = {
   ...INPUTS,
   requested: IMAGE_SETTINGS,
+  settings: MACHINE_SETTINGS,
   contract: parent(ClusterConfigVersion, LABEL_CLUSTER),
   config: quiet(one(ClusterMachineConfig)),
   imported: quiet(parent(ClusterImportStatus, LABEL_CLUSTER)),
@@ -106,8 +108,8 @@ export function schematicConfigurationController(
     readonly installImages: InstallImageSource;
   },
 ): Controller {
-  const templateOf = ({ contract }: ChangeFacts) =>
-    installSourceOf(contract, installImages).template;
+  const templateOf = ({ contract, settings }: ChangeFacts) =>
+    installSourceOf(contract, installImages, settings).template;
   const portOf = ({ contract }: ChangeFacts) => factoryOf(schematics, sourcesOf(contract));
   return defineController({
     name: "config.SchematicConfigurationController",

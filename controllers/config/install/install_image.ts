@@ -8,6 +8,7 @@ import { installerTemplateOf } from "../../../lang/template/installer.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
+import type { Settings } from "../../../resources/cluster/settings.ts";
 import type { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { type Contract, parseContract, since } from "../../../talos/config/contract.ts";
 
@@ -45,16 +46,23 @@ export interface InstallImageSource {
   readonly template: InstallerTemplate | undefined;
 }
 
-/** A cluster's pinned settings. The server's apply until the cluster has some. */
+/**
+ * A cluster's pinned settings. The server's apply until the cluster has some.
+ *
+ * @param settings Those of a machine, which may name a custom installer.
+ */
 export function installSourceOf(
   version: Parameters<typeof sourcesOf>[0],
   unpinned: InstallImageSource,
+  settings?: Pick<Settings, "installerImage">,
 ): InstallImageSource {
   const pinned = sourcesOf(version);
-  return pinned === undefined ? unpinned : {
+  const source = pinned === undefined ? unpinned : {
     factoryHost: new URL(pinned.factory).host,
     template: installerTemplateOf(pinned.installerImage),
   };
+  const own = settings?.installerImage;
+  return own === undefined ? source : { ...source, template: installerTemplateOf(own) };
 }
 
 /**
@@ -64,8 +72,9 @@ export function imageOfMachine(
   genOptions: Resource<typeof MachineConfigGenOption> | undefined,
   version: Resource<typeof ClusterConfigVersion>,
   unpinned: InstallImageSource,
+  settings?: Pick<Settings, "installerImage">,
 ): string | undefined {
-  const { factoryHost, template } = installSourceOf(version, unpinned);
+  const { factoryHost, template } = installSourceOf(version, unpinned, settings);
   const image = genOptions?.spec.installImage;
   if (image === undefined || image.talosVersion === "" || image.platform === "") return undefined;
   const fields = {

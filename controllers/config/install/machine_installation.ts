@@ -33,6 +33,7 @@ import {
 import { clusterLockOf } from "../../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
+import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";
 import { DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
 import { imageOfMachine, type InstallImageSource } from "./install_image.ts";
@@ -63,10 +64,15 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
     disk: one(MachineInstallDiskStatus),
     /** For the final check of the disk before the installation. */
     requested: group(DISK_SELECTION_INPUTS),
-    image: derived({
-      genOptions: one(MachineConfigGenOption),
-      version: parent(ClusterConfigVersion, LABEL_CLUSTER),
-    }, ({ genOptions, version }) => version && imageOfMachine(genOptions, version, installImages)),
+    image: derived(
+      {
+        genOptions: one(MachineConfigGenOption),
+        version: parent(ClusterConfigVersion, LABEL_CLUSTER),
+        settings: MACHINE_SETTINGS,
+      },
+      ({ genOptions, version, settings }) =>
+        version && imageOfMachine(genOptions, version, installImages, settings),
+    ),
     lock: derived(
       { cluster: parent(Cluster, LABEL_CLUSTER) },
       ({ cluster }) => clusterLockOf(cluster?.metadata),

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
 import {
   apiServerFlagOf,
@@ -25,6 +26,8 @@ interface Setting {
   read(documents: Documents): readonly string[];
   /** Whether a cluster survives the change; by default, it survives none. */
   allows?(before: readonly string[], after: readonly string[]): boolean;
+  /** Whether the change is refused; by default, it can be acknowledged. */
+  isCertain?(before: readonly string[], after: readonly string[]): boolean;
 }
 
 /** The values of the settings that a configuration has, by name. */
@@ -58,10 +61,30 @@ function issuersOf(documents: Documents): string[] {
   return flag.length > 0 ? flag : [
     ...textsOf(
       valueOf(documents, "KubeServiceAccountConfig", "issuer.issuerURL") ??
+        valueOf(documents, "KubeClusterConfig", "endpoint") ??
         mainValueOf(documents, "cluster.controlPlane.endpoint"),
     ),
     ...textsOf(valueOf(documents, "KubeServiceAccountConfig", "accepted.issuers")),
   ];
+}
+
+/** The providers and key names with which kube-apiserver can read Secrets. */
+function encryptionKeysOf(documents: Documents): string[] {
+  const resources = valueOf(documents, "KubeEtcdEncryptionConfig", "config.resources");
+  if (!Array.isArray(resources)) {
+    const has = (name: string) => mainValueOf(documents, `cluster.${name}EncryptionSecret`);
+    return [
+      ...has("secretbox") ? ["secretbox key2"] : [],
+      ...has("aescbc") ? ["aescbc key1"] : [],
+      "identity",
+    ];
+  }
+  return pickList(resources[0], "providers").flatMap((each) => Object.entries(Object(each)))
+    .flatMap(([provider, value]) =>
+      provider === "identity"
+        ? provider
+        : pickList(value, "keys").map((key) => `${provider} ${pickText(key, "name")}`)
+    );
 }
 
 const SETTINGS: readonly Setting[] = [{
@@ -107,6 +130,13 @@ const SETTINGS: readonly Setting[] = [{
     textsOf(mainValueOf(documents, "cluster.etcd.ca.crt"))
       .map((crt) => createHash("sha256").update(atob(crt).trim()).digest("hex").slice(0, 12)),
 }, {
+  name: "the encryption of Secrets in etcd",
+  loss: "Secrets that a removed provider wrote become unreadable",
+  isOfControlPlane: true,
+  read: encryptionKeysOf,
+  allows: (before, after) => before.every((key) => after.includes(key)),
+  isCertain: (before, after) => before.some((key) => key !== "identity" && !after.includes(key)),
+}, {
   ...flagSetting(
     "encryption-provider-config",
     "Secrets that the old keys encrypted become unreadable",
@@ -131,7 +161,7 @@ export function findSettingRisks(
   applied: Settings,
   running: readonly Settings[],
 ): Risk[] {
-  return SETTINGS.flatMap(({ name, loss, allows }) => {
+  return SETTINGS.flatMap(({ name, loss, allows, isCertain }) => {
     const [before, after] = [applied.get(name), wanted.get(name)];
     if (before === undefined || after === undefined || allows?.(before, after)) return [];
     const [from, to] = [before, after].map((values) => values.join(", ") || "its default");
@@ -139,7 +169,7 @@ export function findSettingRisks(
     return {
       reason: RiskReason.ImmutableSettingChanged(`${name} changes from ${from} to ${to}: ${loss}`),
       advice: "keep the previous value and the patch that sets it, or create a new cluster",
-      isCertain: false,
+      isCertain: isCertain?.(before, after) ?? false,
       change: JSON.stringify([name, from, to]),
     };
   });

@@ -10,11 +10,16 @@ import { createHash } from "node:crypto";
 import { isSameBytes } from "../../../base/bytes.ts";
 import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { isApplied, readConfigRisks } from "../../../controllers/risk/config/machine_facts.ts";
-import { refOf } from "../../../cosi/resource.ts";
+import { MACHINE_SETTINGS } from "../../../controllers/upgrade/machine_settings.ts";
+import { refOf, type ResourceType } from "../../../cosi/resource.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
@@ -41,7 +46,14 @@ import {
 import { createOverlay } from "../../api/overlay.ts";
 import { changedVariableSources } from "./assignments.ts";
 import type { Configs } from "./configs.ts";
-import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
+import {
+  changesToTypes,
+  clustersOf,
+  type Member,
+  type PreviewContext,
+  readerOf,
+  stayingIn,
+} from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
@@ -67,6 +79,17 @@ interface Comparison extends Pick<Difference, "diff" | "error"> {
 
 const CONFIG_SOURCES = [ConfigPatch, ConfigSecret, Cluster, ClusterSite, MachineInstallDiskConfig];
 
+/** Sets and nodes change with every scaling, but only two of their settings reach a configuration. */
+function sourceTypesOf(context: PreviewContext): ResourceType[] {
+  const setsAny = changesToTypes(context, MachineSet, MachineSetNode).some(({ ref }) =>
+    [SETTINGS.installerImage, SETTINGS.secretDocuments].some(({ key }) =>
+      context.before.peek(ref)?.metadata.annotations[key] !==
+        context.after.peek(ref)?.metadata.annotations[key]
+    )
+  );
+  return setsAny ? [...CONFIG_SOURCES, MachineSet, MachineSetNode] : CONFIG_SOURCES;
+}
+
 /** No further configuration is generated after this time; each takes some 20 ms. */
 const GENERATING_MS = 3_000;
 const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
@@ -82,7 +105,7 @@ export async function findDifferences(
   let leftMs = context.generatingMs ?? GENERATING_MS;
   const clusters = new Map([
     ...changedVariableSources(context).map(({ cluster, index }) => [cluster, index] as const),
-    ...clustersOf(context, ...CONFIG_SOURCES),
+    ...clustersOf(context, ...sourceTypesOf(context)),
   ]);
   for (const [cluster, change] of clusters) {
     await configs.pinSources(context.after, cluster);
@@ -154,11 +177,16 @@ async function findChangedSources(
   context: PreviewContext,
   configs: Configs,
   cluster: string,
-  { metadata: { id, labels, annotations } }: Member,
+  member: Member,
 ): Promise<string | undefined> {
+  const { id, labels, annotations } = member.metadata;
   await configs.collectPatches(context.after, id);
   await configs.chooseDisk(context.after, id);
-  const [before, after] = [context.before, context.after].map((state) => {
+  const [before, after] = await Promise.all([context.before, context.after].map(async (state) => {
+    const { installerImage, secretDocuments } = await MACHINE_SETTINGS.read(
+      member,
+      readerOf(state),
+    );
     const patches = peekResource(state, ClusterMachineConfigPatch, id);
     const secrets = listResources(state, ConfigSecret, { [LABEL_CLUSTER]: cluster });
     return JSON.stringify([
@@ -166,13 +194,19 @@ async function findChangedSources(
       patches && [...selectSecrets(patches.metadata, secrets).found],
       peekResource(state, MachineInstallDiskStatus, id)?.spec.disk,
       peekResource(state, Cluster, cluster)?.spec.features,
+      [
+        installerImage,
+        secretDocuments,
+        hasPodAdmin(peekResource(state, Cluster, cluster)?.metadata),
+      ],
+      peekResource(state, ClusterConfigVersion, cluster)?.spec.version,
       sourcesOf(peekResource(state, ClusterConfigVersion, cluster)),
       siteRevisionOf(
         peekResource(state, ClusterSite, cluster),
         peekResource(state, ClusterConfigVersion, cluster),
       ),
     ]);
-  });
+  }));
   if (before === after) return undefined;
   const image = context.before.peek(refOf(MachineConfigGenOption, id))?.protoSpec.toBase64();
   const hasConfig = context.before.peek(refOf(ClusterMachineConfig, id)) !== undefined;

@@ -14,7 +14,11 @@ import {
 } from "../../../controllers/config/image/image_settings.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
-import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
+import {
+  changeOverlay,
+  changeSchematic,
+  schematicParts,
+} from "../../../talos/config/schematic_text.ts";
 import {
   IMAGE_RISK_INPUTS,
   type ImageRiskFacts,
@@ -82,7 +86,7 @@ function predictSchematic(
   earlier: ImageSettings,
   joinArgs: readonly string[],
 ): string | undefined {
-  const returnsToOriginal = (["args", "extensions"] as const)
+  const returnsToOriginal = (["args", "extensions", "overlay"] as const)
     .some((name) => earlier[name] !== undefined && requested[name] === undefined);
   if (
     running === undefined || running.schematic !== "" && running.text === "" ||
@@ -91,7 +95,7 @@ function predictSchematic(
   ) return undefined;
   const { args, extensions } = schematicParts(running.text);
   const text = changeSchematic(
-    running.text,
+    changeOverlay(running.text, requested.overlay),
     requested.args ? [...requested.args, ...keptArguments(args, requested.args)] : args,
     requested.extensions ?? (running.schematic === "" ? running.extensions : extensions),
   );

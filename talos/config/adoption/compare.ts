@@ -3,6 +3,7 @@
 /** Compares a generated configuration with a running one, apart from what the server replaces. @module */
 
 import { type ConfigModel, encodeConfig } from "../config_load.ts";
+import { withPodAdminLast } from "../pod_admin.ts";
 import type { Fields } from "../schema/decode.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { editsBetween, locationOf } from "./edits.ts";
@@ -36,7 +37,9 @@ export function comparable(
     ...(mainValue(running, "machine", "type") === "worker" ? [["cluster", "clusterName"]] : []),
   ];
   const reduced = (model: ConfigModel) =>
-    model.filter((each) => !isJoinDocument(each) && each.kind !== "UnattendedInstallConfig")
+    withPodAdminLast(model).filter((each) =>
+      !isJoinDocument(each) && each.kind !== "UnattendedInstallConfig"
+    )
       .map((each) =>
         each.kind === MAIN_KIND ? { ...each, value: ignored.reduce(without, each.value) } : each
       );

@@ -17,12 +17,8 @@ const SHARED_SECRETS = ["cluster.etcd.ca", "cluster.aggregatorCA"];
 
 /** Why no patch may make this edit, and what to do; `undefined` if a patch may make it. */
 export function whyNoPatch(edit: Edit): string | undefined {
-  const { kind, path, value } = edit;
+  const { kind, path } = edit;
   const location = locationOf(edit);
-  if (value === "os:admin" && path.at(-1) === "allowedRoles" || hasAdminRole(edit)) {
-    return `${location} gives pods the role os:admin, which could read the cluster's secrets; ` +
-      "remove the role, and let the server do the upgrades";
-  }
   const isManaged = isForbidden(kind) || SHARED_SECRETS.includes(location) ||
     path.some((_, index) => isForbidden(kind, path.slice(0, index + 1).join(".")));
   if (!isManaged) return undefined;
@@ -32,13 +28,12 @@ export function whyNoPatch(edit: Edit): string | undefined {
   if (path.at(-1) === "acceptedCAs") {
     return `${location} trusts a further CA; finish the CA rotation, or remove that CA`;
   }
+  if (kind === "KubeEtcdEncryptionConfig" && path.length > 0) {
+    return `${kind} must encrypt only Secrets, with one secretbox key named key2 that all control ` +
+      "planes share, and optionally the provider identity; finish the key rotation, and re-encrypt";
+  }
   return `${location} is not the value that the server generates from the first control plane's ` +
     "secrets, name and endpoint; give all nodes the same value";
-}
-
-function hasAdminRole({ kind, value }: Edit): boolean {
-  return kind === "KubeTalosAPIAccessConfig" &&
-    Object(value).allowedRoles?.includes("os:admin") === true;
 }
 
 /** All string values of a configuration, with their locations. */
@@ -93,10 +88,10 @@ export function findReplaced(running: ConfigModel, systemDisk: string): string[]
     .filter(([, text]) => hostOf(text) === SERVER_TUNNEL_ADDRESS);
   return [
     install("image") !== undefined &&
-    "machine.install.image: the server names the installer, with the extensions that the node runs",
+    "machine.install.image: the server names the installer, by the settings above",
     image !== "" && !isStockInstaller(image) &&
-    "the installer is a custom image: the node keeps its image, and a Talos upgrade " +
-      "waits until you acknowledge that it replaces it",
+    "the installer is a custom image: the node keeps its image, and without the setting " +
+      "installer-image, a Talos upgrade waits until you acknowledge that it replaces it",
     (disk !== systemDisk || install("diskSelector") !== undefined) &&
     `machine.install.disk and diskSelector: the server uses the system disk, ${systemDisk}`,
     install("extensions") !== undefined &&

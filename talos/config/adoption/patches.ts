@@ -2,7 +2,7 @@
 
 /** Groups the edits of all machines into patches of the cluster, the roles and the machines. @module */
 
-import { mapStrings } from "../../../lang/secret_references.ts";
+import { referredSecrets } from "../../../lang/secret_references.ts";
 import {
   joinDocuments,
   PATCH_LAYOUT,
@@ -10,8 +10,8 @@ import {
   type YamlValue,
 } from "../../../lang/yaml/write.ts";
 import type { MachineType } from "../generate/input.ts";
-import { REDACTED_VALUE } from "../schema/scalars.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
+import { concealCredentials, type SecretNames } from "./credentials.ts";
 import { type Edit, locationOf, treeOf } from "./edits.ts";
 
 /** The edits that a machine needs. */
@@ -27,8 +27,13 @@ export interface DerivedPatch {
   readonly machineType?: MachineType;
   /** The patch only deletes values, and comes before the other patch of its scope. */
   readonly isPreparation: boolean;
+  /** With its credentials. */
   readonly text: string;
-  /** The text without credentials. */
+  /** With references in place of the credentials that can be secrets. */
+  readonly stored: string;
+  /** The names of those secrets. */
+  readonly secrets: readonly string[];
+  /** The stored text without any credentials. */
   readonly shown: string;
 }
 
@@ -59,11 +64,11 @@ const OF_KUBERNETES = /^(?:cluster\.|Kube(?!NodeConfig))/;
  * of machines shows that a setting is meant for all, so with one machine of a role, or without
  * workers, only well-known settings are shared. Hostnames and addresses stay with their machine.
  *
- * @param secrets Values that the `shown` texts hide.
+ * @param secrets Receives the credentials to which the stored texts refer.
  */
 export function derivePatches(
   machines: readonly MachineEdits[],
-  secrets: ReadonlySet<string>,
+  secrets: SecretNames = new Map(),
 ): DerivedPatch[] {
   const lifted = new Map(machines.map(({ id }) => [id, new Set<string>()]));
   const left = ({ id, edits }: MachineEdits) =>
@@ -102,7 +107,7 @@ export function patchesFor(
 function patchesOf(
   edits: readonly Edit[],
   scope: Scope,
-  secrets: ReadonlySet<string>,
+  names: SecretNames,
 ): DerivedPatch[] {
   const placeOf = ({ kind, name, path }: Edit) => JSON.stringify([kind, name, path]);
   const written = new Set(edits.filter(({ action }) => action !== "delete").map(placeOf));
@@ -110,11 +115,14 @@ function patchesOf(
   return [true, false].flatMap((isPreparation) => {
     const documents = documentsOf(edits.filter((edit) => isEarly(edit) === isPreparation));
     if (documents.length === 0) return [];
-    const hidden = mapStrings(documents, (text) => secrets.has(text) ? REDACTED_VALUE : text);
-    const [text = "", shown = ""] = [documents, hidden as YamlValue[]].map((each) =>
-      joinDocuments(each.map((document) => writeYaml(document, PATCH_LAYOUT)))
-    );
-    return [{ ...scope, isPreparation, text, shown }];
+    const concealed = documents.map((document) => concealCredentials(document, names));
+    const write = (each: readonly YamlValue[]) =>
+      joinDocuments(each.map((document) => writeYaml(document, PATCH_LAYOUT)));
+    const text = write(documents);
+    const stored = write(concealed.map((each) => each.stored));
+    const shown = write(concealed.map((each) => each.shown));
+    const secrets = stored === text ? [] : referredSecrets(stored);
+    return [{ ...scope, isPreparation, text, stored, secrets, shown }];
   });
 }
 

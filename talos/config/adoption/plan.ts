@@ -8,24 +8,27 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { maskValues } from "../../../lang/secret_references.ts";
 import { talosMinor, versionOfImage } from "../../../lang/version.ts";
 import { type ConfigModel, loadConfig } from "../config_load.ts";
 import { type Contract, contractOf, since } from "../contract.ts";
 import { configFacts, parseDocuments } from "../documents.ts";
 import type { MachineType } from "../generate/input.ts";
+import { type Layout, layoutOf } from "../generate/layout.ts";
 import { generateManagedBase } from "../generate/managed.ts";
 import { COMPONENTS, settingsOf } from "../kubernetes_components.ts";
 import { applyPatches } from "../patch/patch.ts";
-import { redactModel } from "../redact.ts";
+import { podAdminNamespaces, withoutPodAdmin, withPodAdmin } from "../pod_admin.ts";
+import { enableReferences, insertSecrets } from "../secret_values.ts";
 import { validateConfig } from "../validate/validate.ts";
 import { comparable, differences, mainValue } from "./compare.ts";
+import type { SecretNames } from "./credentials.ts";
 import { editsBetween } from "./edits.ts";
 import {
   findBootConfig,
   findForeignKms,
   findReplaced,
   isComplete,
-  stringsOf,
   whyNoPatch,
 } from "./findings.ts";
 import { type ClusterIdentity, identityOf } from "./identity.ts";
@@ -49,6 +52,7 @@ export interface RunningMachine {
 /** A machine, and the configuration that the server will generate for it. */
 export type PlannedMachine<M extends RunningMachine = RunningMachine> = M & {
   readonly machineType: MachineType;
+  readonly layout: Layout;
   /** It has the running installer image, because only the server knows the name of its own. */
   readonly generated: string;
 };
@@ -64,7 +68,13 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
   readonly talosVersion: string;
   readonly kubernetesVersion: string;
   readonly contract: Contract;
+  /** That of the first control plane. */
+  readonly layout: Layout;
   readonly patches: readonly DerivedPatch[];
+  /** The credentials to which the patches refer, by name. */
+  readonly secrets: ReadonlyMap<string, string>;
+  /** The namespaces whose pods have the role `os:admin`; absent if no node grants it. */
+  readonly podAdmin: readonly string[] | undefined;
   readonly machines: readonly PlannedMachine<M>[];
   /** Settings that are not carried over, without an effect on the running cluster. */
   readonly notes: readonly Finding[];
@@ -75,6 +85,7 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
 interface Loaded extends RunningMachine {
   readonly machineType: MachineType;
   readonly model: ConfigModel;
+  readonly layout: Layout;
 }
 
 type Shared = ClusterIdentity & { readonly kubernetesVersion: string };
@@ -95,9 +106,12 @@ export function planAdoption<M extends RunningMachine>(
   contract?: Contract,
 ): AdoptionPlan<M> {
   checkDistinct(running);
-  const machines = running.map((machine) => ({ ...machine, ...load(machine) }));
-  const first = machines.find(({ machineType }) => machineType === "controlplane");
+  const loaded = running.map((machine) => ({ ...machine, ...load(machine) }));
+  const first = loaded.find(({ machineType }) => machineType === "controlplane");
   if (first === undefined) throw refusal("none of the nodes is a control plane");
+  const layout = layoutOf(first.model);
+  const machines = loaded.map((each) => ({ ...each, layout: layoutOf(each.model, layout) }));
+  const podAdmin = machines.map(({ model }) => podAdminNamespaces(model)).find(Boolean);
   const versions = machines.map(({ name, talosVersion }) => [talosVersion, name] as const);
   const talosVersion = onlyVersion("Talos", versions);
   const shared = {
@@ -106,22 +120,28 @@ export function planAdoption<M extends RunningMachine>(
   };
   const chosen = contract ?? bestContract(machines, shared, talosMinor(talosVersion));
   const changed = editsOf(machines, shared, chosen);
+  const names: SecretNames = new Map();
   const patches = derivePatches(
     changed.map((each) => ({ ...each, edits: each.edits.filter((edit) => !whyNoPatch(edit)) })),
-    new Set(machines.flatMap(({ model }) => secretsOf(model))),
+    names,
   );
+  const secrets = new Map([...names].map(([value, name]) => [name, value]));
   const planned = changed.map((machine) => {
-    const texts = patchesFor(patches, machine).map(({ text }) => text);
-    const generated = applyPatches(baseOf(machine, shared, chosen), [join, ...texts]);
+    const own = patchesFor(patches, machine);
+    const generated = generate(baseOf(machine, shared, chosen), join, own, secrets, !!podAdmin);
     const refused = machine.edits.flatMap((edit) => whyNoPatch(edit) ?? []);
-    const problems = refused.length > 0 ? refused : prove(machine, generated, chosen);
+    const problems = refused.length > 0 ? refused : prove(machine, generated, chosen)
+      .map((message) => maskValues(message, [...secrets.values()]));
     return { ...machine, generated, problems: [...problems, ...findForeignKms(machine.model)] };
   });
   return {
     ...shared,
     talosVersion,
     contract: chosen,
+    layout,
     patches,
+    secrets,
+    podAdmin,
     machines: planned,
     notes: findingsOf(
       planned,
@@ -197,22 +217,45 @@ function baseOf(machine: Loaded, shared: Shared, contract: Contract): string {
   return generateManagedBase({ ...shared, contract, machineType: machine.machineType }, {
     installDisk: machine.systemDisk,
     installImage,
-  });
+  }, machine.layout);
+}
+
+/** Takes the same steps as the server. */
+function generate(
+  base: string,
+  join: string,
+  patches: readonly DerivedPatch[],
+  secrets: ReadonlyMap<string, string>,
+  hasPodAdmin: boolean,
+): string {
+  const texts = patches.map(({ stored, secrets }) => enableReferences(stored, secrets));
+  const patched = applyPatches(base, [join, ...texts]);
+  const values = new Map([...secrets].map(([name, value]) => [name, { value, version: 1 }]));
+  const text = hasPodAdmin ? withPodAdmin(patched) : patched;
+  return values.size === 0 ? text : insertSecrets(text, values);
 }
 
 function editsOf<M extends Loaded>(machines: readonly M[], shared: Shared, contract: Contract) {
-  const bases = new Map<MachineType, ConfigModel>();
+  const bases = new Map<string, ConfigModel>();
   return machines.map((machine) => {
-    const base = bases.get(machine.machineType) ?? loadConfig(baseOf(machine, shared, contract));
-    bases.set(machine.machineType, base);
-    return { ...machine, edits: editsBetween(...comparable(base, machine.model)) };
+    const key = `${machine.machineType} ${machine.layout}`;
+    const base = bases.get(key) ?? loadConfig(baseOf(machine, shared, contract));
+    bases.set(key, base);
+    return { ...machine, edits: editsBetween(...comparable(base, withoutPodAdmin(machine.model))) };
   });
+}
+
+/** A hand-written configuration lacks many defaults, and would otherwise get a very old contract. */
+function oldestMinorOf(machines: readonly Loaded[]): number {
+  const has = (wanted: string) =>
+    machines.some(({ model }) => model.some(({ kind }) => kind === wanted));
+  return has("KubeletConfig") ? 14 : has("HostnameConfig") ? 12 : OLDEST_MINOR;
 }
 
 /** The contract with the fewest refused edits, then with the fewest edits, then the newest. */
 function bestContract(machines: readonly Loaded[], shared: Shared, newest: number): Contract {
   let best = { contract: contractOf(1, newest), refused: Infinity, count: Infinity };
-  for (let minor = newest; minor >= OLDEST_MINOR; minor--) {
+  for (let minor = newest; minor >= oldestMinorOf(machines); minor--) {
     const contract = contractOf(1, minor);
     const edits = editsOf(machines, shared, contract).flatMap(({ edits }) => edits);
     const refused = edits.filter(whyNoPatch).length;
@@ -221,11 +264,6 @@ function bestContract(machines: readonly Loaded[], shared: Shared, newest: numbe
     }
   }
   return best.contract;
-}
-
-function secretsOf(model: ConfigModel): string[] {
-  const shown = new Map(stringsOf(redactModel(model)).map((pair) => [pair.join(), pair]));
-  return stringsOf(model).filter((pair) => !shown.has(pair.join())).map(([, text]) => text);
 }
 
 /** Checks the result of the patches as a text, as the server and the machine will read it. */

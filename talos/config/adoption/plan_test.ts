@@ -97,18 +97,16 @@ Deno.test("planAdoption() hides credentials in the shown patches", () => {
   const auth = document("RegistryAuthConfig", { name: "r.example", username: "u", password: "pw" });
   const [patch] = planOf([configOf("controlplane", [auth])]).patches;
   assert.match(patch?.text ?? "", /password: pw\n/);
-  assert.match(patch?.shown ?? "", /username: u\npassword: '\*{6}'\n/);
+  assert.match(patch?.shown ?? "", /username: u\npassword: \$\(secret:adopted-password\)\n/);
 });
 
 Deno.test("planAdoption() names each setting that it cannot carry over", () => {
-  const access = "machine: {features: {kubernetesTalosAPIAccess: {enabled: true, " +
-    "allowedRoles: [os:reader, os:admin]}}}";
   const accepted = `machine: {acceptedCAs: [{crt: ${btoa(BUNDLE.certs.etcd.crt)}}]}`;
   const kms = "machine: {systemDiskEncryption: {state: {provider: luks2, keys: " +
     "[{slot: 0, kms: {endpoint: 'https://old.example:443'}}]}}}";
   const link = document("SideroLinkConfig", { apiUrl: "https://old.example?jointoken=x" });
   const plan = planOf([
-    configOf("controlplane", [access]),
+    configOf("controlplane"),
     configOf("worker", [accepted]),
     configOf("worker", ["cluster: {controlPlane: {endpoint: 'https://other:6443'}}"]),
     configOf("worker", [kms, link, "machine: {install: {diskSelector: {size: '> 1GB'}}}"]),
@@ -117,7 +115,6 @@ Deno.test("planAdoption() names each setting that it cannot carry over", () => {
   const heads = (findings: typeof plan.notes) =>
     findings.map(({ message, machines }) => `${/^[\w.]+/.exec(message)} ${machines}`);
   assert.deepEqual(heads(plan.blockers), [
-    "machine.features.kubernetesTalosAPIAccess.allowedRoles node-1",
     "machine.acceptedCAs node-2",
     "cluster.controlPlane.endpoint node-3",
     "machine.systemDiskEncryption.state.keys.0.kms.endpoint node-4",

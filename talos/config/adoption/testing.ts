@@ -46,7 +46,11 @@ export function assertReproduces(plan: AdoptionPlan): void {
   for (const { text } of plan.patches) checkUserPatch(text);
   for (const machine of plan.machines) {
     const { installDisk = "", installImage = "" } = configFacts(parseDocuments(machine.config));
-    const base = generateManagedBase({ ...plan, ...machine }, { installDisk, installImage });
+    const base = generateManagedBase(
+      { ...plan, ...machine },
+      { installDisk, installImage },
+      machine.layout,
+    );
     const texts = patchesFor(plan.patches, machine).map(({ text }) => text);
     // A worker has the cluster's name only since contract 1.8.
     const [generated, running] = [applyPatches(base, texts), machine.config].map((config) =>

@@ -30,27 +30,45 @@ const CONTROL_PLANE_ROLE = "node-role.kubernetes.io/control-plane";
 /**
  * Applies patches in their order; the last one wins, whichever form it has.
  *
+ * @param isRaised The patches may be written for an older contract, so they are converted to the
+ *   documents of any contract, and may delete a default that no longer exists.
  * @throws CodedError `invalidArgument` for a patch that cannot be read or applied.
  */
-export function applyConvertedPatches(config: string, texts: readonly string[]): string {
+export function applyConvertedPatches(
+  config: string,
+  texts: readonly string[],
+  isRaised = false,
+): string {
   const patches = texts.map(parsePatch);
   const lists = patches.flatMap((patch) => patch.form === "strategic" ? [patch.parts] : []);
-  const hasDocuments = /^kind: KubeClusterConfig$/m.test(config);
+  const hasDocuments = isRaised || /^kind: Kube(?:Cluster|let)Config$/m.test(config);
   if (!hasDocuments || lists.length === 0 || lists.length < patches.length) {
     return patchConfig(config, patches);
   }
   const base = loadConfig(config);
+  const encode = (model: ConfigModel) => encodeConfig(isRaised ? withStaticHostname(model) : model);
   try {
     const plain = lists.reduce(mergePatch, base);
-    if (findConflicts(plain).length === 0) return encodeConfig(plain);
+    if (findConflicts(plain).length === 0) return encode(plain);
   } catch (error) {
     // A patch may delete a field that is in a document now.
     if (codeOf(error) !== "invalidArgument") throw error;
   }
-  return encodeConfig(convert(base, lists.flat()));
+  return encode(convert(base, lists.flat(), isRaised));
 }
 
-function convert(base: ConfigModel, parts: readonly StrategicPart[]): ConfigModel {
+/** Before contract 1.12, a patch with a host name had no default to turn off. */
+function withStaticHostname(model: ConfigModel): ConfigModel {
+  const draft = draftOf(model);
+  if (read(draft, "hostname", "HostnameConfig")) put(draft, "HostnameConfig", "auto", "off");
+  return [...draft.values()];
+}
+
+function convert(
+  base: ConfigModel,
+  parts: readonly StrategicPart[],
+  isRaised: boolean,
+): ConfigModel {
   const targets = new Set(base.map(({ kind }) => kind));
   // A patch that deletes a document asks for the v1alpha1 form.
   for (const part of parts) {
@@ -63,7 +81,11 @@ function convert(base: ConfigModel, parts: readonly StrategicPart[]): ConfigMode
     const steps = part.kind === "delete" && part.selector.kind === MAIN_KIND
       ? convertDelete(draft, part.selector, targets)
       : [part];
-    draft = draftOf(mergePatch([...draft.values()], steps));
+    try {
+      draft = draftOf(mergePatch([...draft.values()], steps));
+    } catch (error) {
+      if (!isRaised || part.kind !== "delete" || codeOf(error) !== "invalidArgument") throw error;
+    }
     moveFields(draft, targets);
   }
   convertSwitches(draft, targets);

@@ -10,6 +10,7 @@
 import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
 import { type Contract, since } from "../contract.ts";
 import { hostOf } from "./input.ts";
+import { defaultLayout, type Layout } from "./layout.ts";
 
 /** The patch for a control plane; none if the endpoint is the issuer and has never changed. */
 export function endpointPatches(
@@ -19,6 +20,7 @@ export function endpointPatches(
     readonly formerEndpoints: readonly string[];
   },
   contract: Contract,
+  layout: Layout = defaultLayout(contract),
 ): string[] {
   const hosts = [...new Set(formerEndpoints.map(hostOf))].filter((host) =>
     host !== hostOf(endpoint)
@@ -28,13 +30,17 @@ export function endpointPatches(
   if (names === undefined && !isOwnIssuer) return [];
   const apiVersion = "v1alpha1";
   const extraArgs = { "api-audiences": issuer, "service-account-issuer": issuer };
+  const hasDocument = layout.includes("KubeServiceAccountConfig");
+  const flags = isOwnIssuer && !hasDocument ? extraArgs : undefined;
   const documents = since(contract, 14)
     ? [
       // The audience defaults to the issuer.
-      ...(isOwnIssuer
+      ...(isOwnIssuer && hasDocument
         ? [{ apiVersion, kind: "KubeServiceAccountConfig", issuer: { issuerURL: issuer } }]
         : []),
-      ...(names ? [{ apiVersion, kind: "KubeAPIServerConfig", certExtraSANs: names }] : []),
+      ...(names || flags
+        ? [{ apiVersion, kind: "KubeAPIServerConfig", extraArgs: flags, certExtraSANs: names }]
+        : []),
     ]
     : [{
       cluster: { apiServer: { extraArgs: isOwnIssuer ? extraArgs : undefined, certSANs: names } },

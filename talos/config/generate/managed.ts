@@ -7,9 +7,10 @@
  * @module
  */
 
-import { since } from "../contract.ts";
+import { type Contract, since } from "../contract.ts";
 import { generateConfig } from "./generate.ts";
 import { type GenerateInput, type GenerateOptions, KUBE_PRISM_PORT } from "./input.ts";
+import { defaultLayout, generateWithLayout, type Layout } from "./layout.ts";
 
 /** Generates a configuration with the options that all managed machines share. */
 export function generateManagedBase(
@@ -18,10 +19,10 @@ export function generateManagedBase(
     GenerateOptions,
     "installDisk" | "installImage" | "clusterDiscovery" | "kubernetesRegistry" | "discoveryEndpoint"
   >,
+  layout: Layout = defaultLayout(input.contract),
 ): string {
   const kubePrism = since(input.contract, 5) ? { kubePrismPort: KUBE_PRISM_PORT } : {};
-  return generateConfig({
-    ...input,
-    options: { ...options, ...kubePrism, skipUnattendedInstallConfig: true },
-  });
+  const all = { ...options, ...kubePrism, skipUnattendedInstallConfig: true };
+  const generate = (contract: Contract) => generateConfig({ ...input, contract, options: all });
+  return generateWithLayout(generate, input.contract, layout);
 }
