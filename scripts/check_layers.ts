@@ -21,7 +21,7 @@ type Layers = readonly (readonly string[])[];
 
 /** A package imports from itself and from lower layers, not from other packages of its layer. */
 const LAYERS: Readonly<Record<string, Layers>> = {
-  "lang/": [[LOOSE], ["yaml/", "zstd/"], ["template/", "cel/", "config/"]],
+  "lang/": [[LOOSE], ["yaml/", "zstd/"], ["template/", "cel/", "config/", "sops/"]],
   // No loose files: only the public entry points are at the top.
   "rpc/": [
     ["stream/"],

@@ -36,6 +36,7 @@ import {
   type TemplateRecord,
 } from "./record.ts";
 import type { RenderedResource } from "./render.ts";
+import { secretDeletions, secretWrites } from "./secret_changes.ts";
 
 /** One write of a sync. */
 export interface TemplateChange {
@@ -59,7 +60,7 @@ export interface ChangeSet {
   readonly cluster: string;
   /** In the order in which they must be written. */
   readonly changes: readonly TemplateChange[];
-  /** Whether the cluster matches the template. The record may still need a write. */
+  /** Whether the cluster matches the template. The record and the secrets may still need a write. */
   readonly isInSync: boolean;
   /** Does not include the machines that leave because a class-based set shrinks. */
   readonly wipes: readonly Wipe[];
@@ -290,9 +291,17 @@ export function planSync(
   const sorted = [...changes, ...recordChange(cluster, record, during)].sort((a, b) =>
     rankOf(a) - rankOf(b) || Number(targets(a) > targets(b)) - Number(targets(a) < targets(b))
   );
+  // Secrets are next to the patches, so that the server commits their new values together.
+  const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
   return {
     cluster,
-    changes: [...sorted, ...recordChange(cluster, during, final)],
+    changes: [
+      ...sorted.filter((change) => rankOf(change) < patchRank),
+      ...secretWrites(template),
+      ...sorted.filter((change) => rankOf(change) >= patchRank),
+      ...secretDeletions(cluster, existing, changes),
+      ...recordChange(cluster, during, final),
+    ],
     isInSync: changes.length === 0 && waitsFor.size === 0,
     wipes,
     kept,

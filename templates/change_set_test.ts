@@ -237,5 +237,8 @@ install: {disk: /dev/vda}
   ok(!text.includes(ANNOTATION_IMAGE_SOURCES), text);
   deepStrictEqual(lines(await state.plan(text)), [], text);
   edit(state, ConfigPatch, "201-cluster-c-off", { labels: { [LABEL_DISABLED]: "" } });
-  match(JSON.stringify((await exported()).skipped), /^\[{"name":".*-off.*disabled"}\]$/);
+  const { documents, disabled } = await exported();
+  deepStrictEqual([lines(await state.plan(writeTemplate(documents))), disabled], [[], [
+    "201-cluster-c-off",
+  ]]);
 });

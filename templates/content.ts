@@ -2,12 +2,15 @@
 
 /** Reads the content of patches, manifests and health checks: inline, files and charts. @module */
 
-import { codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { isSops } from "../lang/sops/detect.ts";
+import { type SopsFile, writeSops } from "../lang/sops/file.ts";
 import type { YamlNode } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import type { FaultList, Location } from "./faults.ts";
 import { type HelmChart, nameOfItem } from "./model.ts";
 import type { ParsedTemplate } from "./parse.ts";
+import { sealChart, type Sealed, sealValues, type SopsUse } from "./sops.ts";
 
 /** A chart to render. */
 export interface ChartRequest extends HelmChart {
@@ -25,6 +28,8 @@ export interface TemplateFiles {
    * refuse paths outside the allowed directory. If it is absent, the template cannot use files.
    */
   readonly readFile?: (path: string) => string | Promise<string>;
+  /** Decrypts a SOPS file. If it is absent, the template cannot use such files. */
+  readonly decrypt?: (text: string) => Promise<SopsFile>;
   /** Returns the manifests of a chart. If it is absent, the template cannot use charts. */
   readonly renderChart?: (request: ChartRequest) => Promise<string>;
 }
@@ -32,9 +37,13 @@ export interface TemplateFiles {
 /** The text of an item. */
 export interface Content {
   readonly text: string;
+  /** The values that were decrypted from a SOPS file, by the names to which the text refers. */
+  readonly secrets?: ReadonlyMap<string, string>;
   /** Where a line of the text was written; without a line, where the item names its content. */
   locate(line?: number): Location;
 }
+
+const INLINE_SOPS = "content that SOPS has encrypted must be in a file of its own";
 
 /** Finds the offset in `written` of the key or item that is on a line of its rewritten copy. */
 function findOffset(
@@ -90,7 +99,7 @@ class ContentReader {
   constructor(readonly faults: FaultList, readonly files: TemplateFiles) {}
 
   /** Runs `read`, and turns its failure into a fault of a field. */
-  async #attempt(part: object, key: string, read: () => string | Promise<string>) {
+  async #attempt<T>(part: object, key: string, read: () => T | Promise<T>) {
     try {
       return await read();
     } catch (error) {
@@ -111,18 +120,47 @@ class ContentReader {
     return text;
   }
 
+  async #decrypt(
+    text: string,
+    path: string,
+    use: SopsUse | undefined,
+  ): Promise<Sealed & { file: SopsFile }> {
+    const { decrypt } = this.files;
+    if (use === undefined || decrypt === undefined) {
+      const problem = use
+        ? 'needs "batuta ctl template" or a git source'
+        : "cannot be a health check";
+      throw new CodedError("invalidArgument", `"${path}" is encrypted with SOPS, and ${problem}`);
+    }
+    const file = await decrypt(text);
+    return { file, ...sealValues(file, path.replace(/^\.\//, ""), use) };
+  }
+
+  /** @param use Absent if the item cannot have secrets. */
   async readItem(
     item: { readonly file?: string | undefined },
     key: string,
     inline: string | undefined,
+    use?: SopsUse,
   ): Promise<void> {
     const { faults, contents } = this;
+    if (isSops(inline ?? "")) return faults.refuse(item, key, INLINE_SOPS);
     if (inline !== undefined) contents.set(item, inlineContent(item, key, inline, faults));
     if (!item.file) return;
     const text = await this.#readFile(item, "file", item.file);
     const directory = item.file.startsWith("/") ? "" : faults.file.replace(/[^/]*$/, "");
     const file = directory + item.file.replace(/^\.\//, "");
     if (text === undefined) return;
+    if (isSops(text)) {
+      const sealed = await this.#attempt(
+        item,
+        "file",
+        () => this.#decrypt(text, item.file ?? "", use),
+      );
+      const locate = () => faults.locate(item, "file");
+      if (sealed) contents.set(item, { text: sealed.text, secrets: sealed.secrets, locate });
+      return;
+    }
     contents.set(item, {
       text,
       locate: (line) => line === undefined ? faults.locate(item, "file") : { file, line },
@@ -141,10 +179,37 @@ class ContentReader {
     const fromFile = valuesFile ? await this.#readFile(helm, "valuesFile", valuesFile) : "";
     // The fields of a chart become arguments of a program, so they must be valid.
     if (fromFile === undefined || faults.hasFaults(helm)) return;
-    const request = { ...defaults, ...helm, valueTexts: [fromFile, values] } as ChartRequest;
-    const text = await this.#attempt(item, "helm", () => renderChart(request));
-    if (text === undefined) return;
-    this.contents.set(item, { text, locate: () => faults.locate(item, "helm") });
+    if (isSops(values)) return faults.refuse(helm, "values", INLINE_SOPS);
+    const request = { ...defaults, ...helm } as ChartRequest;
+    const render = (first: string) => renderChart({ ...request, valueTexts: [first, values] });
+    const content = await this.#attempt(
+      item,
+      "helm",
+      async () =>
+        isSops(fromFile)
+          ? await this.#renderSealed(fromFile, valuesFile ?? "", request.release, render)
+          : { text: await render(fromFile) },
+    );
+    if (content) this.contents.set(item, { ...content, locate: () => faults.locate(item, "helm") });
+  }
+
+  /** Renders with references first: only that run can fail with a message that has no value. */
+  async #renderSealed(
+    encrypted: string,
+    path: string,
+    release: string,
+    render: (values: string) => Promise<string>,
+  ): Promise<Sealed> {
+    const { file, text } = await this.#decrypt(encrypted, path, "values");
+    const blank = await render(text);
+    const real = await render(writeSops(file)).catch(() => {
+      const problem = `the chart fails with the values that SOPS has encrypted in "${path}"`;
+      throw new CodedError(
+        "invalidArgument",
+        `${problem}; the message may have a secret, so run "helm template" to see it`,
+      );
+    });
+    return sealChart(real, blank, `helm/${release}`);
   }
 }
 
@@ -155,12 +220,14 @@ export async function readContents(
 ): Promise<ReadonlyMap<object, Content>> {
   const reader = new ContentReader(faults, files);
   for (const document of documents) {
-    for (const item of document.patches ?? []) await reader.readItem(item, "inline", item.inline);
+    for (const item of document.patches ?? []) {
+      await reader.readItem(item, "inline", item.inline, "patch");
+    }
     if (document.kind !== "Cluster") continue;
     const { version = "", manifests = [], healthchecks = [] } = document.kubernetes ?? {};
     for (const item of healthchecks) await reader.readItem(item, "job", item.job);
     for (const item of manifests) {
-      await reader.readItem(item, "inline", item.inline);
+      await reader.readItem(item, "inline", item.inline, "manifest");
       if (item.helm === undefined) continue;
       await reader.readChart(item, item.helm, {
         release: nameOfItem(item),

@@ -37,11 +37,12 @@ import {
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
 import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
-import { installDiskOf, withoutInstallDisk } from "../talos/config/patch/forbidden.ts";
+import { installDiskOf } from "../talos/config/patch/forbidden.ts";
 import { type Existing, keyOf, ofType, typeOf } from "./existing.ts";
 import {
   DEFAULT_WORKERS_NAME,
   extensionsIdOf,
+  FIRST_CLUSTER_WEIGHT,
   hasGeneratedId,
   INSTALL_DISK_NAME,
   NAME_ANNOTATION,
@@ -62,11 +63,15 @@ import type {
   Strategy,
   TemplateDocument,
 } from "./model.ts";
+import { isHandMade, storedRecord, type TemplateRecord } from "./record.ts";
+import { installDiskPatchOf } from "./specs.ts";
 
 /** A template, and the resources of the cluster that a template cannot describe. */
 export interface ExportedTemplate {
   readonly documents: readonly TemplateDocument[];
   readonly skipped: readonly { readonly name: string; readonly reason: string }[];
+  /** The IDs of exported patches that are disabled. A new cluster would have them enabled. */
+  readonly disabled: readonly string[];
 }
 
 /** Options of an export. */
@@ -111,10 +116,13 @@ function strategyOf(type: StrategyType, usual: StrategyType, config?: StrategyCo
 class Exporter {
   /** The resources that no document has taken yet, by key. */
   readonly left = new Map<string, Metadata>();
+  readonly disabled: string[] = [];
+  readonly #record: TemplateRecord;
   readonly #scope: Pairs;
   readonly #byTarget = new Map<string, Resource<ResourceType>[]>();
 
   constructor(readonly cluster: string, readonly existing: Existing) {
+    this.#record = storedRecord(existing);
     this.#scope = { [LABEL_CLUSTER]: cluster };
     for (const resource of existing.values()) {
       const { type, labels, owner, phase } = resource.metadata;
@@ -145,15 +153,24 @@ class Exporter {
     return found as Resource<T> | undefined;
   }
 
+  /** A sync would delete such a resource if the export left it out. */
+  #isOfTemplate(metadata: Metadata): boolean {
+    return !isHandMade(metadata, this.#record);
+  }
+
   #sharedOf(scope: Pairs): SharedFields {
     const id = extensionsIdOf(scope);
     const [extensions] = this.take(ExtensionsConfiguration, scope, (e) => e.metadata.id === id);
     const patches = this.take(
       ConfigPatch,
       scope,
-      ({ metadata: { labels }, spec }) =>
-        !(LABEL_DISABLED in labels) && !(LABEL_MACHINE in labels) && spec.data.trim() !== "",
+      ({ metadata, spec }) =>
+        (!(LABEL_DISABLED in metadata.labels) || this.#isOfTemplate(metadata)) &&
+        !(LABEL_MACHINE in metadata.labels) && spec.data.trim() !== "",
     );
+    for (const { metadata: { id, labels } } of patches) {
+      if (LABEL_DISABLED in labels) this.disabled.push(id);
+    }
     return {
       systemExtensions: extensions?.spec.extensions,
       patches: patches.map(({ metadata, spec }) => ({
@@ -171,7 +188,7 @@ class Exporter {
     const groups = this.take(
       KubernetesManifestGroup,
       this.#scope,
-      (each) => hasGeneratedId(each.metadata),
+      (each) => this.#isOfTemplate(each.metadata),
     );
     return {
       kind: "Cluster",
@@ -180,8 +197,17 @@ class Exporter {
       talos: { version: `v${spec.talosVersion}` },
       kubernetes: {
         version: `v${spec.kubernetesVersion}`,
-        manifests: groups.map(({ metadata, spec }) => ({
+        manifests: groups.map(({ metadata, spec }, index) => ({
           name: metadata.annotations[NAME_ANNOTATION],
+          // `omnictl` lacks this field, so it is written only where the position gives another ID.
+          idOverride: metadata.id ===
+              weightedIdOf(
+                FIRST_CLUSTER_WEIGHT + index,
+                this.#scope,
+                metadata.annotations[NAME_ANNOTATION] ?? "",
+              )
+            ? undefined
+            : metadata.id,
           mode: spec.mode === Mode.FULL ? "full" : "one-time",
           ...describedOf(metadata, NAME_ANNOTATION),
           inline: spec.data,
@@ -255,8 +281,8 @@ class Exporter {
       ConfigPatch,
       scope,
       ({ metadata, spec }) =>
-        metadata.id === diskId && installDiskOf(spec.data) !== undefined &&
-        withoutInstallDisk(spec.data) === "",
+        metadata.id === diskId && hasGeneratedId(metadata) &&
+        spec.data === installDiskPatchOf(installDiskOf(spec.data) ?? ""),
     );
     const [args, disk] = [
       this.#find(KernelArgs, node.id),
@@ -327,5 +353,5 @@ export function exportTemplate(
     name: `${typeOf(metadata).display.displayType} "${metadata.id}"`,
     reason: reasonOf(metadata),
   }));
-  return { documents, skipped };
+  return { documents, skipped, disabled: exporter.disabled };
 }

@@ -24,6 +24,9 @@ export const DEFAULT_WORKERS_NAME = "workers";
 /** The name of the patch that `install.disk` becomes. */
 export const INSTALL_DISK_NAME = "install-disk";
 
+/** The weight of the first patch and the first manifest of a cluster. */
+export const FIRST_CLUSTER_WEIGHT = 200;
+
 /** The ID of a machine set. */
 export function setIdOf(cluster: string, { kind, name }: SetDocument): string {
   const suffix = kind === "ControlPlane" ? CONTROL_PLANE_NAME : name || DEFAULT_WORKERS_NAME;

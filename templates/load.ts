@@ -2,7 +2,9 @@
 
 /** Turns the text of a cluster template into validated resources. @module */
 
+import { isSops } from "../lang/sops/detect.ts";
 import { readContents, type TemplateFiles } from "./content.ts";
+import { faultError, type Location } from "./faults.ts";
 import { type ParsedTemplate, parseTemplate } from "./parse.ts";
 import { type RenderedResource, renderResources } from "./render.ts";
 import { validateTemplate } from "./validate.ts";
@@ -18,6 +20,8 @@ export interface TemplateSource extends TemplateFiles {
 export interface RenderedTemplate {
   readonly cluster: string;
   readonly resources: readonly RenderedResource[];
+  /** The values that were decrypted from SOPS files, by the names of their secrets. */
+  readonly secrets: ReadonlyMap<string, { readonly value: string; readonly source: Location }>;
 }
 
 function clusterOf({ documents }: ParsedTemplate): string {
@@ -30,11 +34,22 @@ function clusterOf({ documents }: ParsedTemplate): string {
  * @throws CodedError `invalidArgument` that lists all faults; `faultsOf()` returns them.
  */
 export async function loadTemplate(source: TemplateSource): Promise<RenderedTemplate> {
+  if (isSops(source.text)) {
+    const message =
+      "SOPS has encrypted the template itself; move its secrets into encrypted files, and name those with file or valuesFile";
+    throw faultError([{ file: source.file, line: 1, message }]);
+  }
   const template = parseTemplate(source.file, source.text);
   validateTemplate(template);
-  const resources = renderResources(template, await readContents(template, source));
+  const contents = await readContents(template, source);
+  const resources = renderResources(template, contents);
   template.faults.check();
-  return { cluster: clusterOf(template), resources };
+  const secrets = new Map(
+    [...contents.values()].flatMap(({ secrets = [], locate }) =>
+      [...secrets].map(([name, value]) => [name, { value, source: locate() }] as const)
+    ),
+  );
+  return { cluster: clusterOf(template), resources, secrets };
 }
 
 /**

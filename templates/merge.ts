@@ -2,9 +2,8 @@
 
 /** Combines a resource of a template with the parts of the stored one that a sync keeps. @module */
 
-import { equals, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { Metadata } from "../cosi/resource.ts";
-import { sameRecord } from "../cosi/state/same_record.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { sizeOwnerOf, versionOwnerOf } from "../resources/cluster/field_owner.ts";
@@ -17,6 +16,7 @@ import {
   LABEL_SYSTEM_PATCH,
 } from "../resources/labels.ts";
 import { isNewerPatch, leavesPatchesToChannel } from "../resources/release/channel.ts";
+import { isSameMetadata, isSameSpec } from "./equivalence.ts";
 import { keyOf, type StoredResource, typeOf } from "./existing.ts";
 import { RESERVED_PREFIX } from "./ids.ts";
 import type { Pairs } from "./model.ts";
@@ -100,12 +100,10 @@ export function updateOf(
     : metadata.type === Cluster.type && (!pinsVersions || leavesPatchesToChannel(metadata))
     ? withChannelVersions(wanted.protoSpec, stored.protoSpec, metadata)
     : wanted.protoSpec;
-  const { schema } = typeOf(metadata);
-  if (!equals(schema, stored.spec, fromBinary(schema, protoSpec))) {
+  if (!isSameSpec(metadata, stored.spec, fromBinary(typeOf(metadata).schema, protoSpec))) {
     return { metadata, protoSpec, yamlSpec: "" };
   }
-  const isSame = sameRecord(metadata.labels, stored.metadata.labels) &&
-    sameRecord(metadata.annotations, stored.metadata.annotations);
+  const isSame = isSameMetadata(metadata, stored.metadata);
   // Equal content keeps its bytes, which may be compressed.
   return isSame ? undefined : { metadata, protoSpec: stored.protoSpec, yamlSpec: "" };
 }

@@ -40,6 +40,7 @@ export type ManifestItem =
   & Described
   & Fields<{
     name: string;
+    idOverride: string;
     mode: "full" | "one-time";
     file: string;
     inline: string;

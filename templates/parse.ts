@@ -66,6 +66,7 @@ const SHARED: FieldsOf<SharedFields> = {
 
 const MANIFEST = mappingOf<ManifestItem>({
   name: TEXT,
+  idOverride: TEXT,
   mode: oneOf("full", "one-time"),
   file: TEXT,
   inline: DOCUMENTS,

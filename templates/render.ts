@@ -7,19 +7,20 @@ import type { ResourceType } from "../cosi/resource.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
 import { type Content as ResourceContent, draftOf, newMetadata } from "../cosi/typed.ts";
 import { compilePatch } from "../lang/yaml/variables.ts";
-import { SPEC_LAYOUT, writeYaml } from "../lang/yaml/write.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
 import { variableSourceProblem } from "../resources/config/assignment_rules.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
+import { listedSecrets } from "../resources/config/config_secret.ts";
 import { variableOf, variableSourcesOf } from "../resources/config/machine_assignment.ts";
 import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
 import {
   ANNOTATION_FROM_TEMPLATE,
   ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_SECRETS,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_CONTROL_PLANE_ROLE,
@@ -35,6 +36,7 @@ import { checkManifests, checkPatch, checkSecrets } from "./content_checks.ts";
 import { faultError, type FaultList, type Location } from "./faults.ts";
 import {
   extensionsIdOf,
+  FIRST_CLUSTER_WEIGHT,
   INSTALL_DISK_NAME,
   NAME_ANNOTATION,
   setIdOf,
@@ -53,7 +55,8 @@ import {
   type TemplateDocument,
 } from "./model.ts";
 import type { ParsedTemplate } from "./parse.ts";
-import { clusterSpecOf, durationOf, setSpecOf } from "./specs.ts";
+import { LEAVE_UNENCRYPTED } from "./sops.ts";
+import { clusterSpecOf, durationOf, installDiskPatchOf, setSpecOf } from "./specs.ts";
 
 /** A resource of a template, and the line that defines it. */
 export interface RenderedResource extends ResourceDraft {
@@ -63,7 +66,7 @@ export interface RenderedResource extends ResourceDraft {
 }
 
 /** The weight of the first item of a list. Patches of one scope apply in the order of weights. */
-const WEIGHT = { cluster: 200, set: 400, machine: 400 };
+const WEIGHT = { cluster: FIRST_CLUSTER_WEIGHT, set: 400, machine: 400 };
 
 /** The first weight of a set's patch with variables, which is copied for each machine. */
 const COPIED_SET_WEIGHT = 300;
@@ -78,6 +81,14 @@ function namedItem(item: PatchItem, scope: Pairs): { labels: Pairs; annotations:
     labels: { ...scope, ...item.labels },
     annotations: { [NAME_ANNOTATION]: nameOfItem(item), ...item.annotations },
   };
+}
+
+/** The item with the annotation that lists the decrypted secrets of its content too. */
+function withSecrets<T extends Described>(item: T, { secrets }: Content): T {
+  if (!secrets?.size) return item;
+  const { annotations = {} } = item;
+  const names = [...listedSecrets({ annotations }), ...[...secrets.keys()].sort()].join(",");
+  return { ...item, annotations: { ...annotations, [ANNOTATION_SECRETS]: names } };
 }
 
 function described({ labels, annotations }: Described, own: Pairs, ownAnnotations: Pairs = {}) {
@@ -140,15 +151,24 @@ class Renderer {
   }
 
   #addPatch(item: PatchItem, weight: number, scope: Pairs, content: Content): void {
-    const name = nameOfItem(item);
+    const [name, listing] = [nameOfItem(item), withSecrets(item, content)];
+    const advice = content.secrets?.size
+      ? ` (an encrypted value must be free text, not base64, a duration or an address; ${LEAVE_UNENCRYPTED})`
+      : "";
     for (
-      const { message, line } of [...checkPatch(content.text), ...checkSecrets(content.text, item)]
+      const { message, line } of [
+        ...checkPatch(content.text),
+        ...checkSecrets(content.text, listing),
+      ]
     ) {
-      this.#faults.add(content.locate(line), `patch "${name || item.idOverride}": ${message}`);
+      this.#faults.add(
+        content.locate(line),
+        `patch "${name || item.idOverride}": ${message}${advice}`,
+      );
     }
     const id = item.idOverride || weightedIdOf(weight, scope, name);
     const spec = { data: content.text };
-    this.#add(ConfigPatch, id, this.#faults.locate(item), { spec, ...namedItem(item, scope) });
+    this.#add(ConfigPatch, id, this.#faults.locate(item), { spec, ...namedItem(listing, scope) });
   }
 
   #compile({ text }: Content): ReturnType<typeof compilePatch> {
@@ -195,7 +215,7 @@ class Renderer {
       for (const variable of lacking) refuse(`needs the variable "${variable}" of machine ${id}`);
       if (lacking.length > 0 || !isCopied) continue;
       const scope = { ...this.#scope, [LABEL_CLUSTER_MACHINE]: id };
-      this.#addPatch(item, weight, scope, { text, locate: () => source });
+      this.#addPatch(item, weight, scope, { ...content, text, locate: () => source });
     }
     for (const set of isCopied && this.#hasSources ? classes : []) {
       const scope = { ...this.#scope, [LABEL_MACHINE_SET]: setIdOf(this.#cluster.name ?? "", set) };
@@ -255,15 +275,15 @@ class Renderer {
       for (
         const { message, line } of [
           ...checkManifests(content.text),
-          ...checkSecrets(content.text, item),
+          ...checkSecrets(content.text, withSecrets(item, content)),
         ]
       ) {
         faults.add(content.locate(line), `manifest "${name}": ${message}`);
       }
-      const id = weightedIdOf(WEIGHT.cluster + index, scope, name);
+      const id = item.idOverride || weightedIdOf(WEIGHT.cluster + index, scope, name);
       this.#add(KubernetesManifestGroup, id, faults.locate(item), {
         spec: { data: content.text, mode: item.mode === "full" ? Mode.FULL : Mode.ONE_TIME },
-        ...namedItem(item, scope),
+        ...namedItem(withSecrets(item, content), scope),
       });
     }
     for (const item of cluster.kubernetes?.healthchecks ?? []) {
@@ -305,7 +325,7 @@ class Renderer {
     const scope = { ...this.#scope, [LABEL_CLUSTER_MACHINE]: name };
     const source = this.#faults.locate(machine, "install");
     if (disk) {
-      const data = writeYaml({ machine: { install: { disk } } }, SPEC_LAYOUT);
+      const data = installDiskPatchOf(disk);
       for (const { message } of checkPatch(data)) this.#faults.add(source, message);
       this.#add(ConfigPatch, weightedIdOf(0, scope, INSTALL_DISK_NAME), source, {
         spec: { data },

@@ -4,6 +4,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { parseDuration } from "../lang/duration.ts";
+import { SPEC_LAYOUT, writeYaml } from "../lang/yaml/write.ts";
 import {
   type ClusterSpecSchema,
   MachineSetSpec_MachineAllocation_Type as AllocationType,
@@ -62,4 +63,9 @@ export function setSpecOf(set: SetDocument): MessageInitShape<typeof MachineSetS
       allocationType: size === "unlimited" ? AllocationType.Unlimited : AllocationType.Static,
     },
   };
+}
+
+/** The text of the patch that `install.disk` becomes. */
+export function installDiskPatchOf(disk: string): string {
+  return writeYaml({ machine: { install: { disk } } }, SPEC_LAYOUT);
 }

@@ -12,6 +12,8 @@ import type { Reason } from "../../base/reason.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { Checkout } from "../../git/checkout.ts";
+import { fieldOf, isSops } from "../../lang/sops/detect.ts";
+import type { SopsFile } from "../../lang/sops/file.ts";
 import { decodeLeniently, decodeText } from "../../lang/text_encoding.ts";
 import type { YamlNode, YamlText } from "../../lang/yaml/node.ts";
 import { parseYaml } from "../../lang/yaml/parse.ts";
@@ -96,7 +98,7 @@ export async function readDefinitions(
   for (const file of files) {
     await longLoops.pause();
     signal.throwIfAborted();
-    const found = await readFile(checkout, file).catch((error) => {
+    const found = await readFile(checkout, file, options.ageKey).catch((error) => {
       const isUnrelated = detailOf(error, "isUnrelated") && !defining.has(file);
       (isUnrelated ? ignored : errors).push(...errorsOf(file, error));
       return [];
@@ -144,10 +146,6 @@ function errorsOf(file: string, error: unknown): readonly FileError[] {
   return [{ file, line: typeof line === "number" ? line : 0, message }];
 }
 
-function fieldOf(node: YamlNode | undefined, name: string): YamlNode | undefined {
-  return node?.kind === "map" ? node.entries.find(({ key }) => key === name)?.value : undefined;
-}
-
 /** Other tools have files with a `metadata.id` or a `metadata.type` too. */
 function isResource(node: YamlNode): boolean {
   if (node.kind !== "map" || fieldOf(node, "apiVersion") !== undefined) return false;
@@ -168,13 +166,20 @@ function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: Yaml
   }
 }
 
-async function readFile(checkout: Checkout, file: string): Promise<Definition[]> {
+async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
+  const { decryptSops } = await import("../../lang/sops/decrypt.ts");
+  const advice = 'give the source that key with "batuta ctl source add --replace --age-key"';
+  return await decryptSops(text, { read: () => ageKey, advice });
+}
+
+async function readFile(checkout: Checkout, file: string, ageKey: string): Promise<Definition[]> {
   const read = (path: string) => decodeText(checkout.read(path), path, { keepsUtf8Bom: true });
   const { text, yaml } = parseFile(checkout.read(file), file);
   if (yaml === undefined) {
     const directory = file.replace(/[^/]*$/, "");
     const readFile = (path: string) => read(path.startsWith("/") ? path : directory + path);
-    const template = await loadTemplate({ file, text, readFile });
+    const decrypt = (text: string) => decryptWith(ageKey, text);
+    const template = await loadTemplate({ file, text, readFile, decrypt });
     const cluster = template.resources.find(({ metadata }) => metadata.type === Cluster.type);
     const line = cluster?.source.line ?? 1;
     return [{ type: Cluster.type, id: template.cluster, file, line, template }];
@@ -183,6 +188,14 @@ async function readFile(checkout: Checkout, file: string): Promise<Definition[]>
     .filter(isResource)
     .map(({ offset }) => yaml.position(offset).line);
   if (lines.length === 0) return [];
+  if (isSops(text)) {
+    // The type of a fully encrypted file is unknown, and the file may belong to another tool.
+    if (!looksLikeDefinition(text)) return [];
+    throw new CodedError(
+      "invalidArgument",
+      "SOPS can encrypt only the patches and manifests of a template, not resources",
+    );
+  }
   return readDocuments(text, file).map((draft, index) => {
     const { type, id } = draft.metadata;
     const line = lines[index] ?? 0;

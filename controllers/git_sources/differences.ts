@@ -7,11 +7,18 @@ import type { Reason } from "../../base/reason.ts";
 import { type Metadata, type Ref, refOf } from "../../cosi/resource.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { draftOf, hasContent, listResources, type StateView } from "../../cosi/typed.ts";
+import {
+  draftOf,
+  hasContent,
+  listResources,
+  peekResource,
+  type StateView,
+} from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { allocationOf } from "../../resources/cluster/set_allocation.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
@@ -27,6 +34,7 @@ import {
 } from "../../templates/existing.ts";
 import { faultsOf } from "../../templates/faults.ts";
 import type { RenderedTemplate } from "../../templates/load.ts";
+import { isOfSecret } from "../../templates/secret_changes.ts";
 import type { Definition } from "./definitions.ts";
 import {
   describeManaged,
@@ -111,6 +119,15 @@ function markTemplate(
   ];
 }
 
+/** A template writes all its secrets, because only the server can compare them. */
+function isNeeded(state: StateView, change: TemplateChange): boolean {
+  if (!isOfSecret(change)) return true;
+  const { metadata, protoSpec } = change.resource;
+  const stored = peekResource(state, ConfigSecret, metadata.id)?.spec.value;
+  return stored !==
+    (change.verb === "delete" ? undefined : fromBinary(ConfigSecret.schema, protoSpec).value);
+}
+
 /** The change that deletes a resource, if there is one. */
 export function deletionOf(metadata: Metadata | undefined): TemplateChange[] {
   if (metadata === undefined) return [];
@@ -183,7 +200,12 @@ export async function findDifferences(
       });
       return {
         ...definition,
-        changes: markTemplate(template, existing, changes, manager),
+        changes: markTemplate(
+          template,
+          existing,
+          changes.filter((each) => isNeeded(state, each)),
+          manager,
+        ),
         waitsFor,
       };
     } catch (error) {

@@ -22,6 +22,9 @@ export const ConfigSecret = defineResource({
 /** The annotation that has a secret's version in the change history, which never has its value. */
 export const HISTORY_VERSION_KEY = "version";
 
+/** The start of the names of the secrets that a template decrypts from SOPS files. */
+export const SOPS_SECRET_PREFIX = "sops.";
+
 /** The ID of a cluster's secret. */
 export function secretId(cluster: string, name: string): string {
   return `${cluster}/${name}`;

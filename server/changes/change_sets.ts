@@ -39,6 +39,7 @@ import {
 import { checkJoiningMachines } from "./joining_machines.ts";
 import { planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
+import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {
@@ -83,6 +84,10 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   const turns = createKeyedLock(PLANS_PER_IDENTITY);
   const inTurn = <T>({ caller }: Requester, work: () => Promise<T>): Promise<T> =>
     turns(authorizer.principalOf(caller).identity, work);
+  const tryAs = ({ caller }: Requester): typeof tryRepeatable => (dryRun, change) =>
+    isDecryptedSecret(change.ref)
+      ? trySecret(authorizer, caller, dryRun.overlay, change)
+      : tryRepeatable(dryRun, change);
   const predict = ({ context }: Trial) =>
     forecast(
       { ...context, generatingMs: GENERATING_MS },
@@ -93,7 +98,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   return {
     plan: (changes, requester) =>
       inTurn(requester, async () => {
-        const trial = await tryChanges(options, changes, requester, tryRepeatable);
+        const trial = await tryChanges(options, changes, requester, tryAs(requester));
         const plan = planOf(trial, replyOf(trial, await predict(trial)));
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
@@ -120,7 +125,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
     async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
       const { plan, ...writes } = await inTurn(requester, async () => {
         const checks = { ...options, ...extendPolicy && { extendPolicy } };
-        const trial = await tryChanges(checks, changes, requester, tryRepeatable);
+        const trial = await tryChanges(checks, changes, requester, tryAs(requester));
         const predicted = force && fingerprint === "" ? undefined : await predict(trial);
         const { steps, deletions } = trial;
         return { plan: planOf(trial, replyOf(trial, predicted)), steps, deletions };

@@ -39,6 +39,7 @@ export function splitCredentials(
     username: credentials?.username ?? "",
     passwordSecret: nameOf("password", credentials?.password),
     sshKeySecret: nameOf("ssh-key", credentials?.sshPrivateKey),
+    ageKeySecret: nameOf("age-key", credentials?.ageKey),
     webhookSecret: nameOf("webhook", webhookSecret),
   });
   return { spec, secrets };

@@ -9,6 +9,7 @@ import { refOf } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
@@ -59,7 +60,10 @@ function fingerprintOf({ steps }: Trial, { actions }: PreviewReply): string {
       ...[draft.metadata.labels, draft.metadata.annotations].map((pairs) =>
         Object.entries(pairs).sort(([a], [b]) => a < b ? -1 : 1)
       ),
-      draft.protoSpec.toBase64(),
+      // A fingerprint is shown, and would let its readers guess a short value.
+      draft.metadata.type === ConfigSecret.type
+        ? draft.metadata.version
+        : draft.protoSpec.toBase64(),
     ];
   for (const { ref: { namespace, type, id }, replaced, draft } of steps) {
     // A client adds the acknowledgements after it has shown the plan.

@@ -25,8 +25,10 @@ import { hasSameContent } from "../api/dry_run.ts";
 import { createRemovals } from "../api/removals.ts";
 import { problemOf } from "../view/preview/reply.ts";
 import type { Requester, Step, Trial } from "../view/preview/trial.ts";
+import { isDecryptedSecret, writeSecret } from "./secret_steps.ts";
+import type { SecretRecords } from "./secrets.ts";
 
-export interface WriterOptions {
+export interface WriterOptions extends SecretRecords {
   readonly state: StateCore;
   /** The policy of the state service. */
   readonly policy: AccessPolicy;
@@ -102,13 +104,18 @@ async function writeAll(run: Run, steps: readonly Step[]): Promise<WriteResult> 
 
 /**
  * Consecutive config patches are submitted together, so that they share a commit and machines do
- * not get the configurations in between. No rule of a patch depends on another patch.
+ * not get the configurations in between. No rule of a patch depends on another patch. New values of
+ * secrets join them. New secrets come first, because a patch is refused without its secrets.
  */
 function batchesOf(steps: readonly Step[]): Step[][] {
   const batches: Step[][] = [];
   const patches = new Set<string>();
-  for (const step of steps) {
-    const isPatch = step.ref.type === ConfigPatch.type;
+  const isNewSecret = ({ ref, replaced }: Step) => isDecryptedSecret(ref) && replaced === undefined;
+  const newSecrets = steps.filter(isNewSecret);
+  if (newSecrets.length > 0) batches.push(newSecrets);
+  for (const step of steps.filter((step) => !isNewSecret(step))) {
+    const isPatch = step.ref.type === ConfigPatch.type ||
+      isDecryptedSecret(step.ref) && step.draft !== undefined;
     if (!isPatch || patches.has(step.ref.id)) patches.clear();
     if (patches.size === 0) batches.push([]);
     batches.at(-1)?.push(step);
@@ -123,6 +130,7 @@ async function writeStep(run: Run, step: Step): Promise<void> {
   const attempt = () =>
     retryOnConflict(() => {
       run.precondition?.();
+      if (isDecryptedSecret(ref)) return writeSecret(run, step);
       return draft ? put(run, step, draft) : remove(run, step);
     });
   const isDeleting = (each: Ref) => run.state.peek(each)?.metadata.phase === "tearingDown";

@@ -57,6 +57,7 @@ export function openWritePath(
     ...parts,
     ...configSources(context),
     policy,
+    book,
     talos,
     // A plan does not test a bucket, because the test writes to it.
     extendPolicy: (policy) => withBackupChecks(policy, { ...checks, findArchive: () => undefined }),

@@ -8,7 +8,7 @@ import { configFacts, parseDocuments } from "../../../talos/config/documents.ts"
 import { issueTalosClientCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { parseTalosconfig } from "../../../talos/config/secrets/talosconfig.ts";
 import { type NodeRoute, parseNodeAddress } from "../../../talos/direct.ts";
-import { readText } from "../../input_file.ts";
+import { readDecrypted } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";
 
@@ -38,7 +38,7 @@ export async function readAccess(options: AccessOptions, nowMs: number): Promise
   const nodes = [...new Set(readList(options.nodes))];
   nodes.forEach(parseNodeAddress);
   if (talosconfig !== undefined) {
-    return { ...fromTalosconfig(talosconfig, options.context, nowMs), nodes };
+    return { ...await fromTalosconfig(talosconfig, options.context, nowMs), nodes };
   }
   if (fromControlplaneConfig === undefined) {
     throw usageError(
@@ -46,7 +46,8 @@ export async function readAccess(options: AccessOptions, nowMs: number): Promise
     );
   }
   if (nodes.length === 0) throw usageError("--from-controlplane-config needs --nodes");
-  const { crt, key } = configFacts(parseDocuments(readText(fromControlplaneConfig))).osCa ?? {};
+  const { crt, key } =
+    configFacts(parseDocuments(await readDecrypted(fromControlplaneConfig))).osCa ?? {};
   if (crt === undefined || key === undefined) {
     throw unusable(fromControlplaneConfig, "it has no machine.ca.key, as only a control plane has");
   }
@@ -63,8 +64,8 @@ function unusable(file: string, reason: string): CodedError {
   return new CodedError("invalidArgument", `Cannot use "${file}": ${reason}`);
 }
 
-function fromTalosconfig(file: string, wanted: string | undefined, nowMs: number) {
-  const { context, contexts } = parseTalosconfig(readText(file));
+async function fromTalosconfig(file: string, wanted: string | undefined, nowMs: number) {
+  const { context, contexts } = parseTalosconfig(await readDecrypted(file));
   const name = wanted ?? context;
   const { ca, client, endpoints = [], nodes = [] } = contexts.get(name) ?? {};
   if (!contexts.has(name)) {

@@ -40,6 +40,7 @@ function addCommand(): CommandUnknownOpts {
       "trusted SSH host key: a public key, ssh-keyscan output or SHA256 fingerprint; repeatable (default: pin the first key)",
       collect,
     )
+    .option("--age-key <file>", "file with the age keys that decrypt SOPS files")
     .option("--webhook", "create a webhook and print its URL and secret")
     .option("--allow-destructive", "delete clusters and wipe machines without a confirmation")
     .addOption(

@@ -44,6 +44,7 @@ interface AddOptions extends SyncOptions {
   readonly passwordFile?: string;
   readonly gitCa?: string;
   readonly sshKey?: string;
+  readonly ageKey?: string;
   readonly hostKey?: string[];
   readonly webhook?: boolean;
   readonly allowDestructive?: boolean;
@@ -100,6 +101,7 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
     username,
     password: readCredentialFile("--password-file", options.passwordFile),
     sshPrivateKey: readCredentialFile("--ssh-key", options.sshKey),
+    ageKey: readCredentialFile("--age-key", options.ageKey),
   };
   await withSources(options, async (client) => {
     const request = { name, settings, credentials, webhook, replace };

@@ -33,12 +33,17 @@ export async function runExport(
       `Cannot write "${file}": it exists; to replace it, pass --force`,
     );
   }
-  const { documents, skipped } = await withState(options, async (state) => {
+  const { documents, skipped, disabled } = await withState(options, async (state) => {
     const cluster = await getCluster(state, word ?? options.cluster);
     return exportTemplate(cluster, await readExisting(state, { cluster }), options);
   });
   for (const { name, reason } of skipped) {
     console.error(`batuta: warning: the template omits ${name}, because ${reason}`);
+  }
+  for (const id of disabled) {
+    console.error(
+      `batuta: warning: patch "${id}" stays disabled in this cluster, but a new cluster from the template would apply it`,
+    );
   }
   if (file === "-") writeOutput(writeTemplate(documents));
   else replacePrivateFile(file, writeTemplate(documents));

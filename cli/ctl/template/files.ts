@@ -8,6 +8,7 @@ import { type Fault, faultError, faultsOf } from "../../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
 import { isTemplate } from "../../../templates/parse.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
+import { decryptWithUserKeys } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
 
 /** The option `--allowed-dir`. */
@@ -112,6 +113,7 @@ export async function loadTemplates(
         text: source.text,
         // `omnictl` keeps a byte order mark, so dropping it would make the clients disagree.
         readFile: (path) => readText(find(path), { keepsUtf8Bom: true }),
+        decrypt: decryptWithUserKeys,
         ...runsHelm && {
           renderChart: async (chart) =>
             (await import("./helm.ts")).renderChart(chart, chart.archive && find(chart.archive)),

@@ -16,6 +16,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../../../resources/cluster/cluster_template_record.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ConfigSecret, secretScopeOf } from "../../../resources/config/config_secret.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import type { Channel } from "../../../rpc/channel.ts";
@@ -139,5 +140,11 @@ export async function planTemplates(
     if (source !== undefined) problem.text = `${source.file}:${source.line}: ${problem.text}`;
   }
   plan.preview?.actions.unshift(...sets.flatMap(notesOf), ...downgrades);
-  return { sets, changes, plan, downgrades };
+  const rotated = new Set(
+    plan.resources.flatMap(({ ref, outcome }) =>
+      ref?.type === ConfigSecret.type && outcome !== "unchanged" ? secretScopeOf(ref) : []
+    ),
+  );
+  const compared = sets.map((set) => rotated.has(set.cluster) ? { ...set, isInSync: false } : set);
+  return { sets: compared, changes, plan, downgrades };
 }

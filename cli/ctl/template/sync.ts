@@ -10,6 +10,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
+import { isOfSecret } from "../../../templates/secret_changes.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { waitFor } from "../live_view.ts";
@@ -171,6 +172,7 @@ async function syncInRounds(
     first ??= sets;
     const waitsFor = sets.flatMap(({ waitsFor }) => waitsFor);
     const deleted = sets.flatMap(({ changes }) => changes)
+      .filter((change) => !isOfSecret(change))
       .flatMap(({ verb, resource }) => verb === "delete" && options.wait ? resource.metadata : []);
     if (options.wait === false) return first;
     await untilGone(request.state, [...waitsFor, ...deleted], timeoutMs);

@@ -49,6 +49,7 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
       throw refusal("the credentials can be kept only with the same URL and CA; enter them again");
     }
     Object.assign(spec, { username, passwordSecret, sshKeySecret });
+    spec.ageKeySecret ||= previous.ageKeySecret;
   }
   return { spec, secrets, webhookSecret: kept ? "" : webhookSecret };
 }

@@ -89,8 +89,9 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
   };
   return implementService(GitSourceService, {
     async add(request, call) {
-      const { name, credentials: { sshPrivateKey } = {} } = request;
+      const { name, credentials: { sshPrivateKey, ageKey } = {} } = request;
       if (sshPrivateKey) await (await import("../../../git/ssh.ts")).checkPrivateKey(sshPrivateKey);
+      if (ageKey) await (await import("../../../lang/sops/decrypt.ts")).parseAgeKeys(ageKey);
       const { spec, secrets, webhookSecret } = readAddRequest(state, request);
       await retryOnConflict(async () => {
         const stored = peekResource(state, GitSource, name)?.metadata;

@@ -156,6 +156,12 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
           {...isSsh(fields) ? HOST_KEYS : CA}
           {...bind(isSsh(fields) ? "hostKeys" : "ca")}
         />
+        <TextField
+          label="Age key for SOPS files"
+          type="password"
+          {...bind("ageKey")}
+          hint="Optional. It cannot be read back, and is kept with the stored credentials."
+        />
         <Checkbox label="Sync on every push, with a webhook" {...bind("webhook")} />
         <Checkbox
           label="Delete clusters and wipe machines without a confirmation"

@@ -21,7 +21,7 @@ export function fieldsOf(source: Source | undefined, hasAccounts: boolean) {
       strategy: upgrades?.strategy ?? "",
     },
     ...{ name: source?.name ?? "", url, ref, path, ca, allowDestructive },
-    ...{ username: "", password: "", sshPrivateKey: "", hostKeys: hostKeys.join("\n") },
+    ...{ username: "", password: "", sshPrivateKey: "", ageKey: "", hostKeys: hostKeys.join("\n") },
     account: hasAccounts ? account : "",
     interval: formatDurationField(intervalSeconds),
     webhook: Boolean(source?.webhookUrl),
@@ -57,11 +57,15 @@ export function requestOf(fields: Fields, source: Source | undefined) {
   );
   const [hostKeys, ca] = isSsh(fields) ? [fields.hostKeys.trim(), ""] : ["", fields.ca.trim()];
   const keepCredentials = fields.keepCredentials && canKeepCredentials(fields, source);
-  const credentials = keepCredentials
+  const login = keepCredentials
     ? {}
     : isSsh(fields)
     ? { sshPrivateKey: fields.sshPrivateKey.trim() }
     : { username: fields.username.trim(), password: fields.password.trim() };
+  const credentials = {
+    ...login,
+    ...fields.ageKey.trim() !== "" && { ageKey: fields.ageKey.trim() },
+  };
   const settings = { url, ref, path, account, intervalSeconds, allowDestructive, ca };
   return {
     ...{ name: name.trim(), credentials, webhook, keepCredentials, replace: source !== undefined },
@@ -105,6 +109,7 @@ export function commandOf({ name, settings, credentials, ...flags }: SourceReque
     "password-file": credentials.password && "token.txt",
     "git-ca": settings.ca && "ca.pem",
     "ssh-key": credentials.sshPrivateKey && "deploy-key",
+    "age-key": credentials.ageKey && "keys.txt",
     "host-key": settings.hostKeys[0],
     "allow-destructive": settings.allowDestructive,
     webhook: flags.webhook,

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Decrypts SOPS files with the age keys of the user, which are where `sops` looks for them. @module */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { CodedError, formatError } from "../base/errors.ts";
+import { isSops } from "../lang/sops/detect.ts";
+import { binaryContentOf, type SopsFile, writeSops } from "../lang/sops/file.ts";
+import { readText } from "./input_file.ts";
+
+function readKeys(): string {
+  const [home = "", named] = [Deno.env.get("HOME"), Deno.env.get("SOPS_AGE_KEY_FILE")];
+  const usual = Deno.build.os === "windows"
+    ? Deno.env.get("APPDATA") ?? ""
+    : join(home, Deno.build.os === "darwin" ? "Library/Application Support" : ".config");
+  const stored = join(Deno.env.get("XDG_CONFIG_HOME") || usual, "sops", "age", "keys.txt");
+  const files = [...named ? [named] : [], ...existsSync(stored) ? [stored] : []];
+  return [Deno.env.get("SOPS_AGE_KEY"), ...files.map((file) => readText(file))].join("\n");
+}
+
+/** Decrypts the text of a SOPS file. */
+export async function decryptWithUserKeys(text: string): Promise<SopsFile> {
+  const { decryptSops } = await import("../lang/sops/decrypt.ts");
+  return await decryptSops(text, {
+    read: readKeys,
+    advice: "set SOPS_AGE_KEY_FILE or SOPS_AGE_KEY",
+  });
+}
+
+/** Reads a file as text, and decrypts it if SOPS has encrypted it. */
+export async function readDecrypted(path: string): Promise<string> {
+  const text = readText(path);
+  if (!isSops(text)) return text;
+  const file = await decryptWithUserKeys(text).catch((error) => {
+    throw new CodedError("invalidArgument", `${path}: ${formatError(error)}`);
+  });
+  return binaryContentOf(file) ?? writeSops(file);
+}

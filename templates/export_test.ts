@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import type { ResourceType } from "../cosi/resource.ts";
+import { type Content, draftOf, newMetadata } from "../cosi/typed.ts";
+import { Cluster } from "../resources/cluster/cluster.ts";
+import { MachineSet } from "../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../resources/config/config_patch.ts";
+import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
+import * as label from "../resources/labels.ts";
+import { readExisting } from "./existing.ts";
+import { exportTemplate } from "./export.ts";
+import { machine, TestState } from "./testing.ts";
+import { writeTemplate } from "./write.ts";
+
+const OF_CLUSTER = { [label.LABEL_CLUSTER]: "c" };
+const IN_SET = { ...OF_CLUSTER, [label.LABEL_MACHINE_SET]: "c-control-planes" };
+const OF_MACHINE = { ...IN_SET, [label.LABEL_CLUSTER_MACHINE]: machine(1) };
+
+/** A cluster in the forms that `apply`, an adoption and the clients of Omni write. */
+function createCluster(): TestState {
+  const state = new TestState();
+  const put = <T extends ResourceType>(type: T, id: string, content: Content<T>) =>
+    state.put(draftOf(type, newMetadata(type, id), content));
+  put(Cluster, "c", {
+    spec: {
+      talosVersion: "1.13.9",
+      kubernetesVersion: "1.34.1",
+      backupConfiguration: { interval: { seconds: 60n } },
+    },
+    annotations: {
+      [label.ANNOTATION_VERSION_CONTRACT]: "v1.11",
+      "batuta.altlinux.org/endpoint": "https://a:6443",
+    },
+  });
+  put(MachineSet, "c-control-planes", {
+    spec: {},
+    labels: { ...OF_CLUSTER, [label.LABEL_CONTROL_PLANE_ROLE]: "" },
+  });
+  put(MachineSet, "c-pool", {
+    spec: { machineClass: { name: "any", machineCount: 2 }, updateStrategyConfig: {} },
+    labels: { ...OF_CLUSTER, [label.LABEL_WORKER_ROLE]: "" },
+  });
+  put(MachineSetNode, machine(1), { spec: {}, labels: IN_SET });
+  const data = "machine:\r\n  env: {A: b} # note";
+  put(ConfigPatch, "500-unnamed", { spec: { data }, labels: OF_MACHINE });
+  put(ConfigPatch, "010-system", {
+    spec: { data },
+    labels: { ...OF_CLUSTER, [label.LABEL_SYSTEM_PATCH]: "" },
+  });
+  put(ConfigPatch, "600-off", {
+    spec: { data },
+    labels: { ...OF_CLUSTER, [label.LABEL_DISABLED]: "" },
+  });
+  put(ConfigPatch, `000-cm-${machine(1)}-install-disk`, {
+    spec: { data: "machine:\n  install:\n    disk: /dev/sda\n" },
+    labels: OF_MACHINE,
+    annotations: { name: "install-disk" },
+  });
+  for (const id of ["202-cluster-c-app", "by-hand"]) {
+    put(KubernetesManifestGroup, id, {
+      spec: { mode: 1, data: "{apiVersion: v1, kind: Namespace, metadata: {name: a}}" },
+      labels: OF_CLUSTER,
+      annotations: { name: "app" },
+    });
+  }
+  return state;
+}
+
+async function exported(state: TestState): Promise<string> {
+  return writeTemplate(exportTemplate("c", await readExisting(state, { cluster: "c" })).documents);
+}
+
+Deno.test("the export of a cluster that no template created has no difference", async () => {
+  const state = createCluster();
+  const text = await exported(state);
+  const { changes, isInSync } = await state.sync(text);
+  deepStrictEqual(
+    [changes.map(({ resource }) => resource.metadata.id), isInSync],
+    [["c"], true],
+    text,
+  );
+  deepStrictEqual([(await state.plan(text)).changes, await exported(state)], [[], text]);
+});
+
+Deno.test("an edit of such an export changes only its own resource", async () => {
+  const state = createCluster();
+  await state.sync(await exported(state));
+  const { changes } = await state.plan((await exported(state)).replace("size: 2", "size: 3"));
+  deepStrictEqual(changes.map(({ resource }) => resource.metadata.id), ["c-pool"]);
+});
