@@ -117,6 +117,17 @@ Deno.test("a cluster that git manages is reported as outdated and stays unchange
   match(status.reason, /^git source fleet manages/);
 });
 
+Deno.test("a template in git can leave patch releases to the channel, between its own upgrades", () => {
+  const managed = {
+    ...FOLLOWS,
+    [ANNOTATION_MANAGED_BY_GITOPS]: "git source fleet",
+    [SETTINGS.patchReleases.key]: "channel",
+  };
+  deepStrictEqual(plan("1.12.2 1.34.1", managed).target, "1.12.9 1.34.1");
+  const { status, target } = plan("1.12.2 1.34.1", managed, { stagedUpgrade: "git.fleet.1" });
+  deepStrictEqual([status.state, target], [State.WAITING, undefined]);
+});
+
 Deno.test("a release that was rolled back is skipped, with all older ones", () => {
   const now = { ...FOLLOWS, [SETTINGS.releaseDelayMs.key]: "0" };
   const follow = (...history: string[]) =>

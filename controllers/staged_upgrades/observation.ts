@@ -21,7 +21,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { nameOf, withNames } from "../../resources/cluster/upgrade_summary.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
-import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { delegateOf, GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerOf, sourceOfManager } from "../../resources/git_sources/managed.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
@@ -103,8 +103,7 @@ export function observeCluster(
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
   const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
-  const synced = peekResource(state, GitSourceStatus, source)?.spec;
-  const delegate = synced?.stagedClusters.includes(name) ? synced.stagedUpgrade : undefined;
+  const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
   const owner = versionOwnerOf(cluster.metadata, upgrade, delegate);
   return {
     versions: cluster.spec,

@@ -3,7 +3,10 @@
 /** The status of git sources. @module */
 
 import { defineResource } from "../../cosi/resource.ts";
-import { GitSourceStatusSpecSchema } from "../../proto/gen/batuta/git_source_pb.ts";
+import {
+  type GitSourceStatusSpec,
+  GitSourceStatusSpecSchema,
+} from "../../proto/gen/batuta/git_source_pb.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
 import { GitSourceReason } from "../reasons/git_sources.ts";
 
@@ -26,4 +29,12 @@ export const GitSourceStatus = defineResource({
 /** Whether the last sync has written everything. A staged upgrade may still be running. */
 export function isAccepted({ code }: { readonly code: string }): boolean {
   return code === "" || code === GitSourceReason.GitUpgradeInProgress.code;
+}
+
+/** The staged upgrade to which a source has delegated the versions of a cluster, if any. */
+export function delegateOf(
+  status: GitSourceStatusSpec | undefined,
+  cluster: string,
+): string | undefined {
+  return status?.stagedClusters.includes(cluster) ? status.stagedUpgrade : undefined;
 }

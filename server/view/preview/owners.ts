@@ -18,6 +18,7 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { hasSameMinors } from "../../../resources/release/channel.ts";
 import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
@@ -59,7 +60,11 @@ function touchedBy(
       ownsCluster(spec, ref.id)
     );
     const manager = resourceOwnerOf(stored.metadata);
-    const owner = versionOwnerOf(stored.metadata, staged?.metadata.id, staged?.metadata.id);
+    const delegate = delegateOf(
+      peekResource(state, GitSourceStatus, manager?.name ?? "")?.spec,
+      ref.id,
+    );
+    const owner = versionOwnerOf(stored.metadata, staged?.metadata.id, delegate);
     // A manager that leaves patch releases to the channel still undoes a change of minor versions.
     const isPatch = hasSameMinors(
       stored.decode(Cluster.schema),
