@@ -106,6 +106,8 @@ import { nodeTokenController, type NodeTokenPort } from "./link/node_token.ts";
 import { nodeTokenStatusController } from "./link/node_token_status.ts";
 import { machineController } from "./machine/machine.ts";
 import { machineStatusController } from "./machine/machine_status.ts";
+import { clusterDisruptionsController } from "./disruption/cluster_disruptions.ts";
+import { machineDisruptionController } from "./disruption/machine_disruption.ts";
 import { clusterRepairStatusController } from "./repair/cluster_repair_status.ts";
 import { machineSetConfigStatusController } from "./rollout/machine_set_config_status.ts";
 import { machineSetSlotsController } from "./rollout/machine_set_slots.ts";
@@ -226,10 +228,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     serviceAccountStatusController(),
     clusterMachineConfigPatchesController({ textOf: adapters.patchText }),
     clusterMachineConfigController(adapters.installImages),
-    clusterRepairStatusController(adapters),
-    machineSetSlotsController(adapters),
-    configVerificationController(adapters),
-    clusterCanariesController(adapters),
+    ...rolloutControllers(adapters),
     clusterMachineConfigStatusController(adapters),
     machineConfigDiffsController(adapters),
     ...upgradeControllers(adapters),
@@ -264,6 +263,17 @@ function backupControllers(adapters: Adapters): Controller[] {
     etcdBackupStoreStatusController(adapters),
     etcdRecoveryStatusController(adapters),
     serverBackupStatusController(adapters),
+  ];
+}
+
+function rolloutControllers(adapters: Adapters): Controller[] {
+  return [
+    clusterRepairStatusController(adapters),
+    machineSetSlotsController(adapters),
+    clusterDisruptionsController(adapters),
+    machineDisruptionController(adapters),
+    configVerificationController(adapters),
+    clusterCanariesController(adapters),
   ];
 }
 

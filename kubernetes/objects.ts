@@ -36,6 +36,10 @@ export interface KubernetesPod {
   /** A static pod, of which the API has only a mirror pod. */
   readonly isStatic: boolean;
   readonly isTerminating: boolean;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly priority: number;
+  /** The names of its PersistentVolumeClaims. */
+  readonly claims: readonly string[];
 }
 
 /** Whether a drain evicts a pod: it is running, and is neither static nor part of a DaemonSet. */
@@ -76,6 +80,12 @@ export function valueAt(value: unknown, ...path: readonly string[]): unknown {
   return path.reduce((inner, key) => asTree(inner)[key], value);
 }
 
+/** The labels of any object. */
+export function readLabels(object: Tree): Record<string, string> {
+  const labels = Object.entries(asTree(valueAt(object, "metadata", "labels")));
+  return Object.fromEntries(labels.map(([key, value]) => [key, asText(value)]));
+}
+
 /** Reads a node. */
 export function readNode(object: Tree): KubernetesNode {
   const metadata = asTree(object.metadata);
@@ -90,9 +100,7 @@ export function readNode(object: Tree): KubernetesNode {
     isReady,
     reason: isReady ? "" : words.join(": ") || "its kubelet has not reported yet",
     isUnschedulable: asTree(object.spec).unschedulable === true,
-    labels: Object.fromEntries(
-      Object.entries(asTree(metadata.labels)).map(([key, value]) => [key, asText(value)]),
-    ),
+    labels: readLabels(object),
     addresses: asTrees(status.addresses).map(({ address }) => asText(address)),
     kubeletVersion: asText(facts.kubeletVersion),
   };
@@ -101,6 +109,7 @@ export function readNode(object: Tree): KubernetesNode {
 /** Reads a pod. */
 export function readPod(object: Tree): KubernetesPod {
   const metadata = asTree(object.metadata);
+  const { priority, volumes } = asTree(object.spec);
   return {
     namespace: asText(metadata.namespace),
     name: asText(metadata.name),
@@ -110,5 +119,12 @@ export function readPod(object: Tree): KubernetesPod {
     owners: asTrees(metadata.ownerReferences).map(({ kind }) => asText(kind)),
     isStatic: "kubernetes.io/config.mirror" in asTree(metadata.annotations),
     isTerminating: asText(metadata.deletionTimestamp) !== "",
+    labels: readLabels(object),
+    priority: typeof priority === "number" ? priority : 0,
+    claims: asTrees(volumes).flatMap(({ name, ephemeral, persistentVolumeClaim }) =>
+      ephemeral === undefined
+        ? asText(asTree(persistentVolumeClaim).claimName) || []
+        : `${asText(metadata.name)}-${asText(name)}`
+    ),
   };
 }

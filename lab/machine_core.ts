@@ -59,6 +59,8 @@ export interface Quirks {
   runsWithoutEtcd: boolean;
   /** The number of resets that are acknowledged but never run. Talos replies before it checks. */
   ignoredResets: number;
+  /** The machine stays off after a reboot with kexec, as some hardware does. */
+  hangsInKexec: boolean;
   /** The machine keeps its WireGuard key across reboots and resets. */
   keepsWireguardKey: boolean;
   /** The machine's MachineStatus events are dropped. */
@@ -73,6 +75,7 @@ export interface Quirks {
 export const NO_QUIRKS: Readonly<Quirks> = {
   runsWithoutEtcd: false,
   ignoredResets: 0,
+  hangsInKexec: false,
   keepsWireguardKey: false,
   losesStatusEvents: false,
   keepsFallback: false,

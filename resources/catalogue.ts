@@ -90,6 +90,11 @@ import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
 import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "./cluster/machine_set_status.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "./maintenance/disruption.ts";
 import { NodeForceDestroyRequest } from "./cluster/node_force_destroy_request.ts";
 import { UNWRITTEN_CLUSTER } from "./cluster/unwritten.ts";
 import { ClusterMachineConfig } from "./config/cluster_machine_config.ts";
@@ -239,6 +244,9 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMaintenance,
   ClusterTemplateRecord,
   ClusterRepairStatus,
+  ClusterDisruptions,
+  MachineDisruption,
+  DisruptionRequest,
   MachineSetStatus,
   NodeForceDestroyRequest,
   MachineAssignment,

@@ -13,6 +13,7 @@ import { samlLabelRuleRules } from "./auth/saml_label_rule_rules.ts";
 import { backupRules } from "./backup/backup_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
+import { disruptionRequestRules } from "./maintenance/disruption_rules.ts";
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
 import { machineAssignmentRules } from "./config/assignment_rules.ts";
 import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
@@ -65,6 +66,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   machineSetNodeRules,
   nodeForceDestroyRequestRules,
   machineAssignmentRules,
+  disruptionRequestRules,
   manifestGroupRules,
   kubernetesReleaseRules,
   configPatchRules,

@@ -37,6 +37,7 @@ export interface RuleContext {
       | "diskSelector"
       | "job"
       | "overlay"
+      | "healthChecks"
       | "gitUrl"
       | "hostKeys"
       | "account"

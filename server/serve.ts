@@ -184,7 +184,7 @@ async function startParts(
     .startRegistry(context, context.bundles, state, machines.tunnel.net);
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const isIdle = (): boolean => runtime.isIdle;
-  const writes = openWritePath(context, apiPort.authorizer, state, machines, isIdle);
+  const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
     ...writes,
     apiUrl: apiPort.url,

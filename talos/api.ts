@@ -15,6 +15,7 @@ import { CodedError, codeOf, formatError } from "../base/errors.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import {
   ApplyConfigurationRequest_Mode as ApplyMode,
+  RebootRequest_Mode,
   ResetRequest_WipeMode,
 } from "../proto/gen/talos/machine_pb.ts";
 import {
@@ -43,7 +44,14 @@ export interface TalosCallOptions {
   readonly timeoutMs?: number;
 }
 
-type ResetOptions = TalosCallOptions & { readonly powersOff?: boolean };
+type ResetOptions = TalosCallOptions & {
+  readonly powersOff?: boolean;
+  /** The paths of the disks to wipe besides the system partitions. */
+  readonly userDisks?: readonly string[];
+};
+
+/** A power cycle goes through the firmware; by default Talos uses kexec. */
+type RebootOptions = TalosCallOptions & { readonly isPowerCycle?: boolean };
 
 /** A member of a cluster's etcd, as a machine sees it. */
 export interface EtcdMember {
@@ -121,7 +129,7 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls {
    */
   bootstrap(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Returns before the machine goes down. */
-  reboot(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
+  reboot(target: TalosTarget, options?: RebootOptions): Promise<void>;
   /** Wipes the machine's state and reboots it into maintenance mode. Talos stays installed. */
   reset(target: TalosTarget, graceful: boolean, options?: ResetOptions): Promise<void>;
   /** The state of the kubelet, and on a control plane of the static pods. */
@@ -295,7 +303,8 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       }
     },
     reboot: async (target, options) => {
-      await machine(target).reboot({}, withTimeout(options));
+      const mode = RebootRequest_Mode[options?.isPowerCycle ? "POWERCYCLE" : "DEFAULT"];
+      await machine(target).reboot({ mode }, withTimeout(options));
     },
     reset: async (target, graceful, options) => {
       const volumes = await clusterVolumes(sessions.open(target).state, withTimeout(options));
@@ -304,6 +313,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
         reboot: options?.powersOff !== true,
         mode: ResetRequest_WipeMode.ALL,
         systemPartitionsToWipe: volumes.map((label) => ({ label, wipe: true })),
+        userDisksToWipe: [...options?.userDisks ?? []],
       }, withTimeout(options));
     },
     readComponents: (target, isControlPlane, options) =>

@@ -12,6 +12,7 @@ import { CodedError, codeOf, formatError } from "../base/errors.ts";
 import { talosMinor } from "../lang/version.ts";
 import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
+import { RebootRequest_Mode, UpgradeRequest_RebootMode } from "../proto/gen/talos/machine_pb.ts";
 import { CONTAINERD, followInstaller } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
@@ -27,6 +28,8 @@ export interface UpgradeParameters {
   readonly hasInstallArgs: boolean;
   readonly state: "maintenance" | "healthy" | "unhealthy";
   readonly hasEtcd: boolean;
+  /** The reboot goes through the firmware instead of kexec. */
+  readonly isPowerCycle?: boolean;
 }
 
 /** The result of an upgrade call. The call throws if the result is unknown. */
@@ -49,7 +52,10 @@ export interface UpgradeCalls {
     what: UpgradeParameters,
     options: Signalled,
   ): Promise<UpgradeCallResult>;
-  bootNewSystem(target: TalosTarget, options: Signalled): Promise<void>;
+  bootNewSystem(
+    target: TalosTarget,
+    options: Signalled & Pick<UpgradeParameters, "isPowerCycle">,
+  ): Promise<void>;
   /** Disables the automatic fallback to the previous Talos version. */
   dropFallback(target: TalosTarget, options: Signalled): Promise<void>;
   /** The storage version of the machine's own etcd member, such as `3.6.0`. */
@@ -102,8 +108,9 @@ export function upgradeCalls(sessions: Pick<TalosSessions, "open">): UpgradeCall
           : { kind: "refused", words };
       }
     },
-    bootNewSystem: async (target, { signal }) => {
-      await sessions.open(target).machine.reboot({}, { signal, timeoutMs: CALL_MS });
+    bootNewSystem: async (target, { signal, isPowerCycle }) => {
+      const mode = RebootRequest_Mode[isPowerCycle ? "POWERCYCLE" : "DEFAULT"];
+      await sessions.open(target).machine.reboot({ mode }, { signal, timeoutMs: CALL_MS });
     },
     dropFallback: async (target, { signal }) => {
       try {
@@ -174,8 +181,9 @@ async function replace(
   }
   if (!usesLifecycle(what)) {
     // Quorum was checked for the rollout slot. An unhealthy member could not take the upgrade lock.
+    const rebootMode = UpgradeRequest_RebootMode[what.isPowerCycle ? "POWERCYCLE" : "DEFAULT"];
     await machine.upgrade(
-      { image, preserve: state !== "maintenance", force: state === "unhealthy" },
+      { image, rebootMode, preserve: state !== "maintenance", force: state === "unhealthy" },
       options,
     );
     return { kind: "reboots" };

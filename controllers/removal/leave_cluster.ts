@@ -4,24 +4,29 @@
 
 import { CodedError, codeOf } from "../../base/errors.ts";
 import { sh } from "../../base/shell.ts";
-import { BlockedError } from "../../cosi/plan.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { KubernetesPod } from "../../kubernetes/objects.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
-import { type DrainPort, evictPods, setCordoned } from "../drain/drain.ts";
+import { setCordoned } from "../disruption/drain.ts";
+import { locateDataDisks } from "./data_disks.ts";
 import { leaveEtcd } from "./leave_etcd.ts";
-import type { LeavingNode, RemovalAction } from "./removal_facts.ts";
+import type { RemovalAction } from "./removal_facts.ts";
 
 /** The Talos and Kubernetes calls that a removal needs. */
 export interface RemovalPorts {
   readonly talos: Pick<
     TalosApi,
-    "readConfiguration" | "reset" | "etcdLeave" | "etcdMembers" | "etcdStatus" | "etcdRemoveMember"
+    | "readConfiguration"
+    | "readDisks"
+    | "reset"
+    | "etcdLeave"
+    | "etcdMembers"
+    | "etcdStatus"
+    | "etcdRemoveMember"
   >;
-  readonly kubernetes: DrainPort & Pick<KubernetesApi, "deleteNode">;
+  readonly kubernetes: Pick<KubernetesApi, "setUnschedulable" | "deleteNode">;
 }
 
 /** Runs one action of the removal. Every action is idempotent. */
@@ -31,11 +36,8 @@ export async function leaveCluster(
   signal: AbortSignal,
 ): Promise<void> {
   switch (action.kind) {
-    case "cordon":
     case "uncordon":
-      return await setCordoned(kubernetes, action.node, action.kind === "cordon", signal);
-    case "evict":
-      return await evictOrThrow(kubernetes, action.node, action.pods, signal);
+      return await setCordoned(kubernetes, action.node, false, signal);
     case "leaveEtcd":
       return await leaveEtcd(talos, action, signal);
     case "reset":
@@ -53,11 +55,13 @@ export async function leaveCluster(
 
 async function resetMachine(
   talos: RemovalPorts["talos"],
-  { target, powersOff = false }: RemovalAction & { readonly kind: "reset" },
+  { target, powersOff = false, dataDisks }: RemovalAction & { readonly kind: "reset" },
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await talos.reset(target, false, { signal, powersOff });
+    const userDisks = dataDisks &&
+      locateDataDisks(dataDisks, await talos.readDisks(target, { signal }));
+    await talos.reset(target, false, { signal, powersOff, ...userDisks && { userDisks } });
   } catch (cause) {
     const code = codeOf(cause);
     if (code === undefined || signal.aborted) throw cause;
@@ -69,19 +73,6 @@ async function resetMachine(
 
 function forceRemoveAdvice({ machineId }: TalosTarget): string {
   return `if this persists, restart the machine, or force-remove it with "${sh`batuta ctl machine release ${machineId}`}"`;
-}
-
-async function evictOrThrow(
-  kubernetes: DrainPort,
-  node: LeavingNode,
-  pods: readonly KubernetesPod[],
-  signal: AbortSignal,
-): Promise<void> {
-  const blocked = await evictPods(kubernetes, node, pods, signal);
-  if (blocked === undefined) return;
-  const message = `cannot drain node "${node.name}" yet: ${blocked.message}; ` +
-    "the removal proceeds when the drain timeout expires";
-  throw new BlockedError({ ...blocked, message });
 }
 
 /** Throws if the machine has a complete configuration and will soon leave maintenance mode. */

@@ -1,68 +1,29 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, rejects } from "node:assert/strict";
+import { rejects } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
-import { Secret } from "../../base/redact.ts";
 import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
-import type { LeavingNode } from "./removal_facts.ts";
 
-const NODE: LeavingNode = {
-  name: "node-1",
-  cluster: { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } },
-};
 const TARGET = { machineId: "m", address: "fdae::2", boot: "boot-1" };
 const { signal } = new AbortController();
 
-function pod(name: string, isTerminating = false) {
-  const rest = { uid: name, node: "node-1", phase: "Running", owners: [], isStatic: false };
-  return { namespace: "shop", name, isTerminating, ...rest };
-}
-
-/** Ports of a machine with a configuration, in a cluster where one pod may not leave. */
+/** Ports of a machine with a configuration. */
 function createPorts(config?: string) {
-  const evicted: string[] = [];
   const none = () => Promise.reject(new CodedError("internal", "Nobody asks for this here"));
   const ports: RemovalPorts = {
     talos: {
       readConfiguration: () => Promise.resolve(config),
+      readDisks: none,
       reset: none,
       etcdLeave: none,
       etcdMembers: none,
       etcdStatus: none,
       etcdRemoveMember: none,
     },
-    kubernetes: {
-      setUnschedulable: () => Promise.reject(new CodedError("notFound", "There is no such node")),
-      listLeavingPods: none,
-      deleteNode: none,
-      evict: (_cluster, { name }) => {
-        const blocked = {
-          kind: "blocked",
-          budget: "two-tills",
-          reason: "",
-          retryAfterMs: 1,
-        } as const;
-        if (name === "till") return Promise.resolve(blocked);
-        evicted.push(name);
-        return Promise.resolve({ kind: "evicted" });
-      },
-    },
+    kubernetes: { setUnschedulable: none, deleteNode: none },
   };
-  return { ports, evicted };
+  return { ports };
 }
-
-Deno.test("leaveCluster() evicts every pod, and names the blocked ones", async () => {
-  const { ports, evicted } = createPorts();
-  // A node that does not exist needs no cordon.
-  await leaveCluster(ports, { kind: "cordon", node: NODE }, signal);
-  const pods = [pod("gone", true), pod("till"), pod("desk")];
-  await rejects(leaveCluster(ports, { kind: "evict", node: NODE, pods }, signal), {
-    code: "unavailable",
-    message:
-      /node "node-1" yet: eviction is blocked for shop\/till \(PodDisruptionBudget "two-tills"\)/,
-  });
-  deepStrictEqual(evicted, ["desk"]);
-});
 
 Deno.test("leaveCluster() distinguishes an unconfigured machine from a just configured one", async () => {
   const check = { kind: "check", target: TARGET } as const;

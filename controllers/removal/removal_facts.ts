@@ -4,11 +4,9 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { held, lookup, one, parent, quiet, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
-import type { CallOptions } from "../../cosi/plan.ts";
 import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { KubernetesPod } from "../../kubernetes/objects.ts";
+import type { DataDisk, MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -27,23 +25,30 @@ import {
 } from "../../resources/labels.ts";
 import { isProtected } from "../../resources/cluster/deletion_protection.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../resources/maintenance/disruption.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import type { DrainPolicy, NodeReference } from "../drain/drain.ts";
+import { listActiveSlots } from "../disruption/clearance.ts";
+import { isRequestFor } from "../disruption/demands.ts";
+import type { NodeReference } from "../disruption/drain.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
-import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
-  settings: quiet(MACHINE_SETTINGS),
-  ofSet: lookup(MachineSetSlots, MachineSetNode),
+  disruption: one(MachineDisruption),
+  request: quiet(one(DisruptionRequest)),
+  ofSet: lookup(MachineSetSlots, MachineSetNode, ClusterDisruptions),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
   policy: lookup(RiskPolicy),
@@ -79,9 +84,9 @@ export interface RemovalFacts {
   readonly starter?: string | undefined;
   /** Absent if the machine has no node, or the cluster has no Kubernetes endpoint. */
   readonly node: LeavingNode | undefined;
-  readonly drain: DrainPolicy;
-  /** The pods to evict. Absent outside the drain step, and if the Kubernetes API is unreachable. */
-  readonly pods: readonly KubernetesPod[] | undefined;
+  readonly disruption: MachineDisruptionSpec | undefined;
+  /** The disks that a user has asked to wipe too. */
+  readonly dataDisks?: readonly DataDisk[];
 }
 
 /** The etcd membership of a control plane that is being removed. */
@@ -107,12 +112,7 @@ export interface LeavingNode extends NodeReference {
 
 /** One action of a removal. */
 export type RemovalAction =
-  | { readonly kind: "cordon" | "uncordon"; readonly node: LeavingNode }
-  | {
-    readonly kind: "evict";
-    readonly node: LeavingNode;
-    readonly pods: readonly KubernetesPod[];
-  }
+  | { readonly kind: "uncordon"; readonly node: LeavingNode }
   | LeaveEtcd
   | {
     readonly kind: "reset";
@@ -120,6 +120,7 @@ export type RemovalAction =
     readonly etcd?: EtcdMembership | undefined;
     readonly overdue?: LeaveEtcd["overdue"];
     readonly powersOff?: boolean;
+    readonly dataDisks?: readonly DataDisk[];
   }
   /** Checks that a machine in maintenance mode has not just received a configuration. */
   | { readonly kind: "check"; readonly target: TalosTarget }
@@ -135,12 +136,6 @@ export interface LeaveEtcd {
   readonly overdue?: string | undefined;
 }
 
-/** The dependencies of a removal, other than the state. */
-export interface RemovalSources {
-  readonly clock: Pick<Clock, "nowMs">;
-  readonly kubernetes: Pick<KubernetesApi, "listLeavingPods">;
-}
-
 /** Reads the inputs of a removal. */
 export async function gatherRemovalFacts(
   machine: Resource<typeof ClusterMachine>,
@@ -149,16 +144,16 @@ export async function gatherRemovalFacts(
     readonly boot: string;
   },
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
-  { clock, kubernetes }: RemovalSources,
-  options: CallOptions,
+  clock: Pick<Clock, "nowMs">,
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, set, session, identity, settings, isObserved } = await readInputs(
-    REMOVAL_INPUTS,
-    machine,
-    reader,
-  );
+  const { forced, cluster, set, session, identity, disruption, request, isObserved } =
+    await readInputs(
+      REMOVAL_INPUTS,
+      machine,
+      reader,
+    );
   const nodename = identity?.spec.nodename ?? "";
   const target = await findKubernetesTarget(clusterId, reader);
   const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
@@ -188,10 +183,8 @@ export async function gatherRemovalFacts(
       ? await findMembership(clusterId, identity, machine, reader)
       : NO_ETCD,
     node,
-    drain: { timeoutMs: settings.drainTimeoutMs, onTimeout: "proceed" },
-    pods: node !== undefined && step === RemovalStep.DRAIN
-      ? await kubernetes.listLeavingPods(node.cluster, node.name, options).catch(() => undefined)
-      : undefined,
+    disruption: disruption?.spec,
+    dataDisks: request && isRequestFor(machine, request) ? request.spec.dataDisks : [],
   };
 }
 
@@ -243,10 +236,7 @@ async function findMembership(
   }
   const etcd: EtcdMembership = {
     cluster,
-    findAway: async () => {
-      const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
-      return slots?.spec.slots.map(({ machine }) => machine) ?? [];
-    },
+    findAway: async () => (await listActiveSlots(labels, reader)).map(({ machine }) => machine),
     memberId: identity?.spec.etcdMemberId ?? 0n,
     nodename: identity?.spec.nodename ?? "",
     addresses: identity?.spec.nodeIps ?? [],

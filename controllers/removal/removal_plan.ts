@@ -5,8 +5,8 @@
  * Node.
  *
  * Each step is stored with its start time before its first call, so timeouts survive a server
- * restart. Only an etcd member that the quorum needs is waited for without a timeout; that wait
- * asks for an operator after 30 minutes. A NodeForceDestroyRequest ends every wait.
+ * restart. A strict drain and an etcd member that the quorum needs are waited for without a timeout;
+ * these waits ask for an operator after a while. A NodeForceDestroyRequest ends every wait.
  *
  * @module
  */
@@ -26,7 +26,7 @@ import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts"
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
-import { cordonStep, drainStep } from "./drain_steps.ts";
+import { drainStep } from "./drain_step.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
 import { DONE, type Outcome, type Situation } from "./step.ts";
 import { describeForceRemoval, OPERATOR_TIMEOUT_MS, withTimeoutNotice } from "../etcd/overdue.ts";
@@ -71,7 +71,6 @@ const { RemovalBlocked, RemovalTimedOut, RemovingMachine } = RemovalReason;
 const RESETTING = RemovingMachine("the machine is being reset");
 
 const STEPS = new Map<RemovalStep, (situation: Situation) => Outcome>([
-  [RemovalStep.CORDON, cordonStep],
   [RemovalStep.DRAIN, drainStep],
   [RemovalStep.ETCD, etcdStep],
   [RemovalStep.RESET, resetStep],
@@ -112,12 +111,11 @@ export function planRemoval(
     // The step's start time is stored before any call that may fail.
     if (progress.step !== step) return { ...store({ step, since }), waiting, retryAfterMs: 0 };
     if (outcome.kind === "wait") return { ...keep, waiting, retryAfterMs: REQUEUE_MS };
-    if (outcome.kind === "record") return { ...store(outcome.progress), waiting, retryAfterMs: 0 };
     return {
       ...store({ ...outcome.progress, ...outcome.endsStep && { step: step + 1, since } }),
       action: outcome.action,
       waiting,
-      retryAfterMs: outcome.endsStep ? 0 : outcome.retryAfterMs ?? REQUEUE_MS,
+      retryAfterMs: outcome.endsStep ? 0 : REQUEUE_MS,
     };
   }
   return { kind: "destroy", reason: "the machine has left its cluster" };
@@ -277,6 +275,7 @@ function runningOutcome(situation: Situation): Outcome {
       etcd: removal.etcd,
       overdue: timeoutMessage(situation),
       powersOff: boots >= LAST_RESET_BOOT,
+      ...removal.dataDisks?.length && { dataDisks: removal.dataDisks },
     },
     waiting,
     progress: { resetInBoot: boot, resetBoots: boots, resetAt: timestampFromMs(removal.nowMs) },

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
@@ -7,11 +8,15 @@ import { Secret } from "../../base/redact.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { SETTINGS, settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
 import type { EtcdMembership, LeavingNode, RemovalFacts } from "./removal_facts.ts";
 import { planRemoval } from "./removal_plan.ts";
+import {
+  MachineDisruptionSpec_Step as DisruptionStep,
+  MachineDisruptionSpecSchema,
+} from "../../proto/gen/batuta/disruption_pb.ts";
+import { REMOVAL_TICKET } from "../disruption/clearance.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const MACHINE = fakeResource(ClusterMachine, ID, {}, { phase: "tearingDown" });
@@ -22,18 +27,13 @@ const NODE: LeavingNode = {
   name: "node-1",
   cluster: { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } },
 };
-const POD = {
-  namespace: "shop",
-  name: "till",
-  uid: "1",
-  node: "node-1",
-  phase: "Running",
-  owners: [],
-  isStatic: false,
-  isTerminating: false,
-};
 const STEPS = [undefined, "cordon", "drain", "etcd", "reset", "node", "end"];
-const LISTED = { drainingPods: [POD.uid] };
+const DRAINING = create(MachineDisruptionSpecSchema, {
+  tickets: [REMOVAL_TICKET],
+  step: DisruptionStep.DRAIN,
+  reason: "evicting shop/till",
+});
+const DRAINED = { ...DRAINING, step: DisruptionStep.READY };
 const ETCD: EtcdMembership = {
   cluster: "c",
   findAway: () => Promise.resolve([]),
@@ -51,7 +51,7 @@ interface Case {
   readonly resetAgo?: number;
   readonly resetIn?: string;
   readonly sha256?: string;
-  readonly stored?: { appliedInBoot?: string; applyingSha256?: string; drainingPods?: string[] };
+  readonly stored?: { appliedInBoot?: string; applyingSha256?: string };
   readonly facts?: Partial<ConfigStatusFacts>;
   readonly removal?: Partial<RemovalFacts>;
 }
@@ -59,11 +59,10 @@ interface Case {
 /** A worker that runs one boot after it got its configuration, in a cluster that stays. */
 function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: Case) {
   const ago = (seconds: number) => timestampFromMs(NOW_MS - seconds * 1_000);
-  const { drainingPods = [], ...applied } = more.stored ?? {};
+  const applied = more.stored ?? {};
   const progress = {
     ...at && { step: STEPS.indexOf(at[0]), since: ago(at[1]) },
     ...resetAgo !== undefined && { resetInBoot: resetIn, resetAt: ago(resetAgo) },
-    drainingPods,
   };
   const removal: RemovalFacts = {
     nowMs: NOW_MS,
@@ -74,8 +73,7 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
     sessionError: "",
     etcd: undefined,
     node: undefined,
-    pods: undefined,
-    drain: { timeoutMs: settingsOf().drainTimeoutMs, onTimeout: "proceed" },
+    disruption: undefined,
     ...more.removal,
   };
   const facts: ConfigStatusFacts = {
@@ -130,16 +128,17 @@ Deno.test("planRemoval() records a step before it acts", () => {
   deepStrictEqual(decide({}), { does: "wait", says: "the machine is being reset", next: "reset" });
   strictEqual(decide({ at: ["reset", 0] }).does, "reset");
   const node = { removal: { node: NODE } };
-  strictEqual(decide(node).next, "cordon");
+  strictEqual(decide(node).next, "drain");
+  // An earlier release may have stored this step.
   strictEqual(decide({ ...node, at: ["cordon", 0] }).next, "drain");
 });
 
 Deno.test("planRemoval() takes the steps that a machine needs, in their order", () => {
-  const all = { node: NODE, pods: [], etcd: ETCD };
+  const all = { node: NODE, disruption: DRAINED, etcd: ETCD };
   const inMaintenance = { stage: Stage.MACHINE_STAGE_MAINTENANCE };
   const cases: readonly (readonly [string, Case, readonly string[]])[] = [
     ["a worker without a node", {}, ["reset"]],
-    ["a control plane that runs", { removal: all }, ["cordon", "leaveEtcd", "reset"]],
+    ["a control plane that runs", { removal: all }, ["leaveEtcd", "reset"]],
     ["the whole cluster", { removal: { ...all, isClusterLeaving: true } }, ["reset"]],
     [
       "a control plane that was wiped by hand",
@@ -222,23 +221,10 @@ Deno.test("planRemoval() finishes once the machine has lost its configuration", 
 });
 
 Deno.test("planRemoval() applies each step's timeout, and gives advice while it waits", () => {
-  const removal = { node: NODE, pods: [POD], etcd: { ...ETCD, peers: [] } };
+  const removal = { node: NODE, disruption: DRAINING, etcd: { ...ETCD, peers: [] } };
   const away = { isConnected: false, stage: undefined };
   const cases: readonly (readonly [string, Case, string, RegExp])[] = [
-    [
-      "pods leave",
-      { at: ["drain", 60], removal, stored: LISTED },
-      "evict",
-      /node-1.*shop\/till/,
-    ],
-    ["pods stay for too long", { at: ["drain", 301], removal }, "wait", /etcd/],
-    ["Kubernetes does not answer", { at: ["cordon", 61], removal }, "wait", /draining node/],
-    [
-      "Kubernetes does not name the pods",
-      { at: ["drain", 61], removal: { ...removal, pods: undefined } },
-      "wait",
-      /etcd/,
-    ],
+    ["pods leave", { at: ["drain", 60], removal }, "wait", /shop\/till/],
     [
       "nobody can take the member out",
       { at: ["etcd", 9_999], removal, facts: away },
@@ -312,7 +298,7 @@ Deno.test("planRemoval() finishes a forced removal of a machine stuck in mainten
 });
 
 Deno.test("planRemoval() keeps the Node if a remaining machine has the same name", () => {
-  const removal = { node: { ...NODE, isShared: true }, pods: [POD] };
+  const removal = { node: { ...NODE, isShared: true } };
   deepStrictEqual(walk({ removal }), ["reset"]);
   strictEqual(decide({ removal, at: ["node", 0] }).does, "uncordon");
 });
@@ -350,24 +336,14 @@ Deno.test("planRemoval() never abandons etcd, and asks for an operator after the
   }
 });
 
-Deno.test("planRemoval() drains the pods of the first list, within the drain timeout", () => {
-  const drain = (seconds: number, removal: Partial<RemovalFacts>, stored = LISTED) => {
-    const situation = { removal: { node: NODE, pods: [POD], ...removal }, stored };
-    const { does, next } = decide({ at: ["drain", seconds], ...situation });
-    return `${does} ${next}`;
-  };
-  // The list is stored before the first eviction.
-  strictEqual(decide({ at: ["drain", 0], removal: { node: NODE, pods: [POD] } }).does, "wait");
-  strictEqual(drain(1, {}), "evict drain");
-  strictEqual(drain(1, { pods: [{ ...POD, uid: "tolerates the cordon" }] }), "wait reset");
-  // One failed list does not end a drain that has begun.
-  strictEqual(drain(90, { pods: undefined }), "wait drain");
-  const longer = {
-    timeoutMs: settingsOf({ annotations: { [SETTINGS.drainTimeoutMs.key]: "20m" } }).drainTimeoutMs,
-    onTimeout: "proceed",
-  } as const;
-  strictEqual(drain(1_199, { drain: longer }), "evict drain");
-  strictEqual(drain(1_201, { drain: longer }), "wait reset");
+Deno.test("planRemoval() wipes nothing before the disruption is ready for it, unless it is forced", () => {
+  const next = (removal: Partial<RemovalFacts>) =>
+    decide({ at: ["drain", 86_400], removal: { node: NODE, ...removal } }).next;
+  strictEqual(next({}), "drain");
+  strictEqual(next({ disruption: DRAINING }), "drain");
+  strictEqual(next({ disruption: { ...DRAINED, tickets: ["upgrade"] } }), "drain");
+  strictEqual(next({ disruption: DRAINED }), "reset");
+  strictEqual(next({ disruption: DRAINING, isForced: true }), "reset");
 });
 
 Deno.test("planRemoval() waits for a machine to reconnect after a server restart", () => {
@@ -376,6 +352,6 @@ Deno.test("planRemoval() waits for a machine to reconnect after a server restart
     walk({ facts, removal: { node: NODE, etcd: ETCD, isAuthenticated: false, isObserved } });
   deepStrictEqual(after(false), []);
   deepStrictEqual(after(true), ["leaveEtcd"]);
-  const draining = { removal: { node: NODE, pods: [POD] }, stored: LISTED, facts };
-  strictEqual(decide({ at: ["drain", 20], ...draining }).does, "evict");
+  const draining = { removal: { node: NODE, disruption: DRAINING }, facts };
+  strictEqual(decide({ at: ["drain", 20], ...draining }).next, "drain");
 });

@@ -6,7 +6,6 @@ import { fakeResource, type SpecInit } from "../../cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { planRemoval } from "./removal_plan.ts";
 
@@ -38,8 +37,7 @@ function startReset() {
       sessionError: "",
       etcd: undefined,
       node: undefined,
-      pods: undefined,
-      drain: { timeoutMs: settingsOf().drainTimeoutMs, onTimeout: "proceed" },
+      disruption: undefined,
     });
     ok(plan.kind === "write");
     spec = plan.spec;

@@ -15,12 +15,6 @@ export type Outcome =
   /** The removal continues without a reset. */
   | { readonly kind: "letGo" }
   | { readonly kind: "wait"; readonly waiting: Reason }
-  /** Stores progress that the next action depends on. */
-  | {
-    readonly kind: "record";
-    readonly waiting: Reason;
-    readonly progress: Partial<MachineRemoval>;
-  }
   | {
     readonly kind: "act";
     readonly action: RemovalAction;
@@ -29,7 +23,6 @@ export type Outcome =
     readonly progress?: Partial<MachineRemoval>;
     /** The step ends when the action succeeds. */
     readonly endsStep?: true;
-    readonly retryAfterMs?: number;
   };
 
 /** The inputs of a step. */

@@ -48,7 +48,9 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
         ? { kind: "destroy", reason: "the cluster has no rule of repair" }
         : planRepair(spec, { ...found, nowMs, startedMs }),
     act: async (_maintenance, action: RepairAction, { signal }) => {
-      if (action.kind === "reboot") return await talos.reboot(action.target, { signal });
+      if (action.kind === "reboot") {
+        return await talos.reboot(action.target, { signal, isPowerCycle: !!action.isPowerCycle });
+      }
       const { [ANNOTATION_REPLACE]: successor = "", ...others } = action.node.metadata.annotations;
       // Only a user names a successor, and auto-repair never overrides that.
       if (successor !== "") return;

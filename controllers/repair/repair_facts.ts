@@ -2,7 +2,16 @@
 
 /** Reads the state of a cluster's machines that auto-repair depends on. @module */
 
-import { type FactsOf, lookup, many, one, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
+import {
+  type FactsOf,
+  lookup,
+  many,
+  one,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { ClusterRepairStatusSpec } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
@@ -28,11 +37,17 @@ import {
   ClusterRepairStatus,
   REPAIR_PURPOSE,
 } from "../../resources/maintenance/cluster_repair_status.ts";
+import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
+import { findDisruptionWait, repairTicketOf } from "../disruption/clearance.ts";
+import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";
+import { MachineDisruptionSpec_Step as DisruptionStep } from "../../proto/gen/batuta/disruption_pb.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
@@ -42,7 +57,9 @@ export const REPAIR_INPUTS = {
   recovery: one(EtcdRecoveryStatus),
   restore: one(RestoreCheck),
   stored: one(ClusterRepairStatus),
-  slots: lookup(MachineSetSlots),
+  slots: lookup(MachineSetSlots, MachineDisruption),
+  grants: unread(one(ClusterDisruptions)),
+  settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
   health: HEALTH_SOURCES,
 };
@@ -67,6 +84,11 @@ export interface RepairMember {
    * once the server has read the machine.
    */
   readonly hasSlot: boolean;
+  /** Why a machine that has its slot may not be taken down yet. */
+  readonly disruptionWait?: string | undefined;
+  readonly isPowerCycle?: boolean;
+  /** Its removal waits for the budget, a health check or a drain, which may need a repair first. */
+  readonly isRemovalStalled?: boolean;
   readonly isFromClass: boolean;
   readonly replacement: "none" | "asked" | "begun";
 }
@@ -108,7 +130,7 @@ export async function gatherRepairFacts(
   const replaced = new Set(
     inputs.nodes.map(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES]),
   );
-  const { purposes, changed } = await readSlots(inputs.statuses, reader);
+  const { slots, changed } = await readSlots(inputs.statuses, reader);
   const withCase = new Set(current.cases.map(({ machine }) => machine));
   const members: RepairMember[] = [];
   for (const status of inputs.statuses) {
@@ -122,17 +144,20 @@ export async function gatherRepairFacts(
     const verdict = isRebooted && status.spec.ready
       ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
       : undefined;
+    const slot = slots.get(id);
     members.push({
       id,
+      ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
+      ...slot?.purpose === REPAIR_PURPOSE && await readDisruption(status, slot, reader),
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
-      skipReason: findSkipReason(status, node, purposes.get(id)) ??
+      skipReason: findSkipReason(status, node, slot?.purpose) ??
         (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
       isConnected: LABEL_CONNECTED in labels,
       target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
-      hasSlot: purposes.get(id) === REPAIR_PURPOSE && !inputs.restore?.spec.pending.includes(id),
+      hasSlot: slot?.purpose === REPAIR_PURPOSE && !inputs.restore?.spec.pending.includes(id),
       isFromClass: LABEL_FROM_CLASS in (node?.metadata.labels ?? {}),
       replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
     });
@@ -140,16 +165,31 @@ export async function gatherRepairFacts(
   return { members, current, lock: lockOf(inputs) };
 }
 
+async function isStalled(id: string, reader: Reader): Promise<boolean> {
+  const disruption = (await reader.find(MachineDisruption, id))?.spec;
+  return disruption !== undefined && disruption.step < DisruptionStep.READY &&
+    disruption.reasonCode !== RemovalReason.DrainingNode.code;
+}
+
+async function readDisruption(status: Status, slot: MachineSlot, reader: Reader) {
+  const disruption = await reader.find(MachineDisruption, slot.machine);
+  const { settings } = await readInputs({ settings: MACHINE_SETTINGS }, status, reader);
+  return {
+    disruptionWait: findDisruptionWait(disruption?.spec, repairTicketOf(slot))?.message,
+    isPowerCycle: settings.rebootMode === "powercycle",
+  };
+}
+
 function lockOf({ cluster, recovery }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
   if (cluster?.metadata.phase !== "running") return "the cluster is being removed";
   return (clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery))?.message;
 }
 
-/** The purpose of each machine's slot, and the healthy machines that an open rollout has changed. */
+/** Each machine's slot, and the healthy machines that an open rollout has changed. */
 async function readSlots(
   statuses: readonly Status[],
   reader: Reader,
-): Promise<{ purposes: Map<string, string>; changed: Set<string> }> {
+): Promise<{ slots: Map<string, MachineSlot>; changed: Set<string> }> {
   const sets = new Set(statuses.map(({ metadata }) => metadata.labels[LABEL_MACHINE_SET] ?? ""));
   const found = await Promise.all([...sets].map((set) => reader.find(MachineSetSlots, set)));
   const slots = found.flatMap((each) => each?.spec.slots ?? []);
@@ -157,7 +197,7 @@ async function readSlots(
     wasWell
   );
   return {
-    purposes: new Map(slots.map(({ machine, purpose }) => [machine, purpose])),
+    slots: new Map(slots.map((slot) => [slot.machine, slot])),
     changed: new Set(changed.map(({ machine }) => machine)),
   };
 }

@@ -39,10 +39,13 @@ export function findBlockingOperation(
 ): string | undefined {
   const rebooted = current.cases.find((each) => each.machine !== id && needsSlot(each));
   if (rebooted !== undefined) return `${rebooted.machine} is repaired first`;
+  const isStalled = members.some(({ isRemovalStalled }) => isRemovalStalled);
   for (const other of members) {
     if (other.id === id) continue;
     // A disconnected machine can wait days for its reset, so it does not block repairs.
-    if (other.node === undefined && other.isConnected) return `${other.id} leaves first`;
+    if (other.node === undefined && other.isConnected && !isStalled) {
+      return `${other.id} leaves first`;
+    }
     if (other.node !== undefined && other.replacement !== "none") {
       return `${other.id} is replaced first`;
     }

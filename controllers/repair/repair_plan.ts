@@ -35,7 +35,7 @@ import { HEALTH_POLL_MS } from "../health/gate.ts";
 
 /** The action on a machine. `keep` cancels a replacement. */
 export type RepairAction =
-  | { readonly kind: "reboot"; readonly target: TalosTarget }
+  | { readonly kind: "reboot"; readonly target: TalosTarget; readonly isPowerCycle?: true }
   | { readonly kind: "replace" | "keep"; readonly node: NonNullable<RepairMember["node"]> };
 
 interface Move {
@@ -99,19 +99,25 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     if (!member.hasSlot) {
       return { waiting: "its reboot waits for a rollout slot", forMs: SLOT_MS };
     }
+    if (member.disruptionWait !== undefined) {
+      return { waiting: member.disruptionWait, forMs: SLOT_MS };
+    }
     return {
       to: "rebooting",
       event: ["reboot", `not ready for ${spanOf(afterMs)}: ${notReadyReason}`],
     };
   },
-  "rebooting": ({ open, member: { target, hasSlot }, elapsedMs }) => {
+  "rebooting": ({ open, member: { target, hasSlot, isPowerCycle }, elapsedMs }) => {
     if (target !== undefined && target.boot !== open.boot) return { to: "rebooted" };
     if (!hasSlot) return { to: "watched" };
     if (elapsedMs > REBOOT_MS) {
       return { to: "unreachable", event: ["unreachable", "it does not accept the reboot request"] };
     }
     if (target === undefined) return { waiting: "it is unreachable and may be rebooting" };
-    return { to: "rebooted", action: { kind: "reboot", target } };
+    return {
+      to: "rebooted",
+      action: { kind: "reboot", target, ...isPowerCycle && { isPowerCycle } },
+    };
   },
   "rebooted": waitBeforeReplacing,
   // A machine that is reachable again gets its reboot, if it has not had one.

@@ -31,6 +31,7 @@ import {
   needsSlot,
   REPAIR_PURPOSE,
 } from "../../resources/maintenance/cluster_repair_status.ts";
+import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
 import { findHold, findMachineHold, findRepairHold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
@@ -51,6 +52,7 @@ const INPUTS = {
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
+  disruptions: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
   stored: one(MachineSetSlots),
   health: HEALTH_SOURCES,
   peers: OTHER_TARGETS,
@@ -109,6 +111,7 @@ async function gatherSlotFacts(
   const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
   const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
   const etcd = await findEtcdPeers(set, inputs, reader);
+  const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
   const members = machines.map((machine) =>
     memberOf(machine, {
       config: byId.get(machine.metadata.id)?.spec,
@@ -118,7 +121,8 @@ async function gatherSlotFacts(
       isConnected: connected.has(machine.metadata.id),
       maySkip: etcd === undefined && maySkip(machine.metadata.id),
     })
-  ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs()));
+  ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs()))
+    .map((member) => waiting.has(member.id) ? { ...member, isWaiting: true } : member);
   return {
     members: hasCanary(set) ? withConfigVersions(members, inputs) : members,
     hasCanary: hasCanary(set),

@@ -48,9 +48,6 @@ export async function findQuorumRisk(
   { talos, gate, reader, signal }: Checking,
 ): Promise<Reason | undefined> {
   if (!joinsEtcd || slot === undefined) return undefined;
-  const controlPlanes = await reader.list(ClusterMachine, {
-    labels: { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "", [LABEL_CONTROL_PLANE_ROLE]: "" },
-  });
   const { findings, isSettled } = await gate.baseline(id, reader, signal);
   const isBroken = findings.some(({ check }) => check === "etcd") ||
     regressions(findings, slot.tolerated).some(({ check }) =>
@@ -58,12 +55,22 @@ export async function findQuorumRisk(
     );
   // One failed check is no reason to risk the quorum.
   if (isBroken && isSettled) return undefined;
-  const peers: TalosTarget[] = [];
-  for (const { metadata } of controlPlanes) {
-    const machine = await reader.find(Machine, metadata.id);
-    if (machine?.spec.connected === true) peers.push(await findTarget(machine, reader));
-  }
+  const peers = await listControlPlanes(labels[LABEL_CLUSTER] ?? "", reader);
   const question = { kind: "leaves", machine: id, peers, slots: [] } as const;
   const refusal = await checkEtcd(talos, question, { signal });
   return refusal && storedReason(refusal.reasonCode, refusal.reason);
+}
+
+/** The connected control planes of a cluster. */
+export async function listControlPlanes(
+  cluster: string,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<TalosTarget[]> {
+  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
+  const peers: TalosTarget[] = [];
+  for (const { metadata } of await reader.list(ClusterMachine, { labels })) {
+    const machine = await reader.find(Machine, metadata.id);
+    if (machine?.spec.connected === true) peers.push(await findTarget(machine, reader));
+  }
+  return peers;
 }

@@ -30,6 +30,8 @@ export interface SlotMember {
   readonly isConnected: boolean;
   /** It is being removed from the cluster. */
   readonly isLeaving: boolean;
+  /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
+  readonly isWaiting?: boolean;
   /** In a set with a canary: the version of its desired configuration. */
   readonly configVersion?: string;
   /** In a set with a canary: it runs that version, and is not locked. */
@@ -111,7 +113,9 @@ export function busyMachines({ members, current: { slots }, etcd }: SlotFacts): 
   // A control plane that leaves takes its etcd member with it.
   const leaving = etcd === undefined
     ? []
-    : members.filter(({ isLeaving, isConnected }) => isLeaving && isConnected);
+    : members.filter(({ isLeaving, isConnected, isWaiting }) =>
+      isLeaving && isConnected && !isWaiting
+    );
   return [...new Set([...held, ...leaving.map(({ id }) => id)])];
 }
 

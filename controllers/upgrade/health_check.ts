@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Runs the Job of a KubernetesHealthCheck before each machine of a Talos upgrade, and when a staged
+ * Runs the Job of a KubernetesHealthCheck before a machine is taken down, and when a staged
  * upgrade asks for it.
  *
  * The Job has a fixed name and is marked with the run it belongs to. A Job that is left over from
@@ -29,12 +29,12 @@ import {
   hasEnded,
   StagedUpgrade,
 } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { readCheckJob } from "./check_job.ts";
 
 const INPUTS = {
-  rollout: parent(UpgradeRollout, LABEL_CLUSTER),
+  budget: parent(ClusterDisruptions, LABEL_CLUSTER),
   stagedRound: derived(
     { upgrades: every(StagedUpgrade) },
     ({ upgrades }, { metadata: { labels } }) =>
@@ -90,9 +90,9 @@ export function healthCheckController(
 
 function planHealthCheck(
   { metadata, spec }: Resource<typeof KubernetesHealthCheck>,
-  { rollout, stagedRound, current, target, nowMs }: CheckFacts,
+  { budget, stagedRound, current, target, nowMs }: CheckFacts,
 ): Plan<typeof KubernetesHealthCheckStatus, RunJob> {
-  const round = rollout?.spec.checkRound ?? stagedRound;
+  const round = budget?.spec.checkRound ?? stagedRound;
   const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
   const write = { kind: "write", labels } as const;
   if (round === undefined || target === undefined) {

@@ -20,6 +20,8 @@ import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../resources/label
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
@@ -43,7 +45,7 @@ import {
 } from "../health/gate.ts";
 import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
-import type { NodeReference } from "../drain/drain.ts";
+import type { NodeReference } from "../disruption/drain.ts";
 import { hasOwnImage } from "../risk/image_change.ts";
 import { createSchematicReader } from "../risk/schematic_texts.ts";
 import type { EtcdPort } from "../rollout/etcd_check.ts";
@@ -62,6 +64,7 @@ import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
+  disruption: one(MachineDisruption),
   cluster: parent(Cluster, LABEL_CLUSTER),
   settings: MACHINE_SETTINGS,
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
@@ -181,7 +184,6 @@ async function gatherFacts(
   const target = inputs.target ?? { machineId, address: "", boot: "" };
   const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
   const admitted = inputs.rollout?.spec.admitted ?? [];
-  const rebootsAnyway = ["always", wanted.version].includes(settings.rebootAnyway ?? "");
   return {
     current,
     wanted,
@@ -204,7 +206,10 @@ async function gatherFacts(
     hasNodeToken: inputs.nodeToken !== undefined,
     isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
     attempt: settings.upgradeAttempt ?? "",
-    drain: { timeoutMs: settings.drainTimeoutMs, onTimeout: rebootsAnyway ? "proceed" : "block" },
+    disruption: inputs.disruption?.spec,
+    hasFailedElsewhere: inputs.rollout?.spec.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    drainTimeoutMs: settings.drainTimeoutMs,
+    isPowerCycle: settings.rebootMode === "powercycle",
     hasPinnedEtcd: () => pinsEtcdImage(config()),
     node: await findNode(cluster.metadata.id, inputs, reader),
     ...installerFacts(inputs, contract, source),
@@ -235,15 +240,14 @@ function installerFacts(
   };
 }
 
-/** The machine's node. Absent if no upgrade is in progress and the node needs no uncordon. */
+/** The machine's node. Absent if it needs no uncordon. */
 async function findNode(
   clusterId: string,
   { current, identity }: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
 ): Promise<NodeReference | undefined> {
   const name = identity?.spec.nodename ?? "";
-  if (name === "" || current === undefined) return undefined;
-  if (current.spec.step === Step.NONE && !current.spec.cordoned) return undefined;
+  if (name === "" || !current?.spec.cordoned) return undefined;
   const cluster = await findKubernetesTarget(clusterId, reader);
   return cluster && { cluster, name };
 }

@@ -82,7 +82,8 @@ function planTalosUpgradeStatus(
     machine.spec.step !== Step.NONE || admitted?.includes(ticketOf(machine))
   );
   const isAllAway = pending.every(({ spec }) => spec.standing === UpgradeState.AWAY);
-  const step = describeMachines(active) || heldBy ||
+  const isChecking = heldByCode === UpgradeReason.UpgradeCheckFailed.code;
+  const step = describeMachines(isChecking ? [] : active) || heldBy ||
     (isAllAway ? describeMachines(pending) : "selecting the next machine to upgrade");
   const code = codeOf(failed) || codeOf(active) || heldByCode || isAllAway && codeOf(pending) ||
     UpgradeReason.TalosUpgradeInProgress.code;

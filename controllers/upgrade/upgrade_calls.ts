@@ -19,14 +19,7 @@ import { etcdDowngradeFor } from "../../resources/talos/compatibility.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCalls, UpgradeParameters } from "../../talos/upgrade.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
-import {
-  type DrainPort,
-  evictPods,
-  type NodeReference,
-  podNames,
-  remainingPods,
-  setCordoned,
-} from "../drain/drain.ts";
+import { type NodeReference, setCordoned } from "../disruption/drain.ts";
 import type { Image } from "./system_image.ts";
 import {
   type Changes,
@@ -41,7 +34,7 @@ import { notInstalled } from "./upgrade_steps.ts";
 /** The external dependencies of an upgrade. */
 export interface UpgradePorts {
   readonly talos: UpgradeCalls;
-  readonly kubernetes: DrainPort & Pick<KubernetesApi, "listNodes">;
+  readonly kubernetes: Pick<KubernetesApi, "setUnschedulable">;
   /** Reads the last lines of the redacted kernel log, from the current or the previous boot. */
   readonly lastLogLines: (
     machine: string,
@@ -54,7 +47,8 @@ export interface UpgradePorts {
 /** The machine and node that the calls address. */
 export interface CallFacts extends UpgradeFacts {
   readonly target: TalosTarget;
-  /** Absent if the machine has no node. */
+  readonly isPowerCycle: boolean;
+  /** Set if an earlier release has cordoned the node for this upgrade. */
   readonly node: NodeReference | undefined;
   readonly referenceOf: (image: Image) => string;
   /** Whether the machine configuration sets extra kernel arguments for the installer. */
@@ -101,16 +95,7 @@ async function makeCall(
   switch (call) {
     case "pull":
       await talos.pullInstaller(target, newSystemOf(record, facts), { signal });
-      return { boot: target.boot, obstacle: "", error: "" };
-    case "inspect": {
-      const nodes = node === undefined ? [] : await kubernetes.listNodes(node.cluster, { signal });
-      const found = nodes.find(({ name }) => name === node?.name);
-      if (found === undefined) return next("drainSkipped");
-      // A node that a user has cordoned stays cordoned afterwards.
-      return { ...next("nodeFound"), cordoned: record.cordoned || !found.isUnschedulable };
-    }
-    case "drain":
-      return (node && await drainRound(kubernetes, node, record, signal)) ?? next("drained");
+      return { boot: target.boot, obstacle: "", error: "", retryAt: undefined };
     case "downgradeEtcd": {
       const obstacle = await downgradeEtcd(talos, facts, signal);
       return obstacle === undefined ? next("etcdCompatible") : { obstacle };
@@ -124,7 +109,7 @@ async function makeCall(
       return { ...next("installRefused"), failure: notInstalled(shown(outcome.words)), log };
     }
     case "reboot":
-      await talos.bootNewSystem(target, { signal });
+      await talos.bootNewSystem(target, { signal, isPowerCycle: facts.isPowerCycle });
       return next("rebootAccepted");
     case "cleanUp":
       if (record.cordoned && node !== undefined) await setCordoned(kubernetes, node, false, signal);
@@ -150,29 +135,8 @@ function newSystemOf(record: MachineUpgradeSpec, facts: CallFacts): UpgradeParam
     hasInstallArgs: facts.hasInstallArgs(),
     state: !isUp(facts) ? "maintenance" : isTalosReady(facts.live) ? "healthy" : "unhealthy",
     hasEtcd: facts.slotState.joinsEtcd,
+    isPowerCycle: facts.isPowerCycle,
   };
-}
-
-/** One round of a drain: the changes to store, or `undefined` when the node is drained. */
-async function drainRound(
-  kubernetes: DrainPort,
-  node: NodeReference,
-  { drainingPods }: MachineUpgradeSpec,
-  signal: AbortSignal,
-): Promise<Changes | undefined> {
-  const list = () => kubernetes.listLeavingPods(node.cluster, node.name, { signal });
-  await setCordoned(kubernetes, node, true, signal);
-  const pods = await list();
-  if (drainingPods.length === 0) {
-    return pods.length === 0
-      ? undefined
-      : { drainingPods: pods.map(({ uid }) => uid), obstacle: "" };
-  }
-  const blocked = await evictPods(kubernetes, node, remainingPods(pods, drainingPods), signal);
-  if (blocked !== undefined) return { obstacle: shown(blocked.message), reasonCode: blocked.code };
-  const remaining = remainingPods(await list(), drainingPods);
-  if (remaining.length === 0) return undefined;
-  return { obstacle: `evicted pods have not terminated: ${podNames(remaining)}`, reasonCode: "" };
 }
 
 /**

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create } from "@bufbuild/protobuf";
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { Secret } from "../../base/redact.ts";
-import type { Eviction } from "../../kubernetes/api.ts";
-import type { KubernetesPod } from "../../kubernetes/objects.ts";
 import {
   MachineUpgradeSpec_Step as Step,
   MachineUpgradeSpecSchema,
@@ -61,49 +59,6 @@ async function repeat(
   }
   return fields;
 }
-
-/** A node on which `calico` is recreated after each eviction and `stuck` cannot be evicted. */
-function nodeWith(...names: string[]) {
-  let created = 0;
-  const podOf = (name: string): KubernetesPod => ({
-    namespace: "shop",
-    name,
-    uid: `uid-${created++}`,
-    node: "node-1",
-    phase: "Running",
-    owners: [],
-    isStatic: false,
-    isTerminating: false,
-  });
-  let pods = names.map(podOf);
-  const evicted: string[] = [];
-  const kubernetes = {
-    setUnschedulable: () => Promise.resolve(),
-    listLeavingPods: () => Promise.resolve(pods),
-    evict: (_cluster: unknown, { name, uid }: KubernetesPod): Promise<Eviction> => {
-      if (name === "stuck") {
-        return Promise.resolve({ kind: "blocked", budget: "", reason: "denied", retryAfterMs: 1 });
-      }
-      evicted.push(name);
-      pods = [...pods.filter((pod) => pod.uid !== uid), ...name === "calico" ? [podOf(name)] : []];
-      return Promise.resolve({ kind: "evicted" });
-    },
-  };
-  return { kubernetes, evicted };
-}
-
-Deno.test("a drain ends although a pod that tolerates the cordon is recreated", async () => {
-  const { kubernetes, evicted } = nodeWith("calico", "web");
-  const { step, drainingPods } = await repeat("drain", { step: Step.DRAIN }, { kubernetes });
-  deepStrictEqual([step, drainingPods, evicted], [Step.PREPARE_ETCD, [], ["calico", "web"]]);
-});
-
-Deno.test("a pod that cannot be evicted is named, and the other pods are evicted", async () => {
-  const { kubernetes, evicted } = nodeWith("stuck", "calico", "web");
-  const { step, obstacle: blocker } = await repeat("drain", { step: Step.DRAIN }, { kubernetes });
-  deepStrictEqual([step, evicted], [Step.DRAIN, ["calico", "web"]]);
-  strictEqual(blocker, "eviction is blocked for shop/stuck (denied)");
-});
 
 const ETCD_STEP = { step: Step.PREPARE_ETCD };
 

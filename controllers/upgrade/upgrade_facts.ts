@@ -9,10 +9,10 @@ import type {
   MachineUpgradeSpec,
   MachineUpgradeSpecSchema,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
+import type { MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import type { DrainPolicy } from "../drain/drain.ts";
 import type { Verdict } from "../health/stabilization.ts";
 import type { Risk } from "../risk/risk.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
@@ -55,7 +55,10 @@ export interface UpgradeFacts {
   readonly isAdmitted: boolean;
   /** Changes when a user requests a retry. Empty if no retry was requested. */
   readonly attempt: string;
-  readonly drain: DrainPolicy;
+  readonly disruption: MachineDisruptionSpec | undefined;
+  /** The upgrade has failed on some machine of the cluster. */
+  readonly hasFailedElsewhere?: boolean;
+  readonly drainTimeoutMs: number;
   /** A patch sets `cluster.etcd.image`, so the etcd version does not follow Talos. */
   readonly hasPinnedEtcd: () => boolean;
   readonly nowMs: number;
@@ -67,8 +70,6 @@ export type Changes = Exclude<MessageInitShape<typeof MachineUpgradeSpecSchema>,
 /** A call to Talos or Kubernetes, whose result updates the MachineUpgrade. */
 export type UpgradeCall =
   | "pull"
-  | "inspect"
-  | "drain"
   | "downgradeEtcd"
   | "install"
   | "reboot"

@@ -5,7 +5,8 @@
  * etcd leader last, then workers by the strategy of their machine sets. A failure stops the
  * upgrade.
  *
- * This file decides only the order. Rollout slots limit how many machines are down at once.
+ * This file decides only the order. Rollout slots and the disruption budget limit how many
+ * machines are down at once.
  *
  * @module
  */
@@ -16,6 +17,8 @@ import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { type DisruptionBudget, limitOfSet } from "../../resources/cluster/disruption_budget.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { TWO_CONTROL_PLANES } from "../../resources/cluster/version_change.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../resources/labels.ts";
@@ -34,6 +37,9 @@ export interface OrderFacts {
   readonly isReverting: boolean;
   /** The machine that is the etcd leader, if known. */
   readonly leader?: string | undefined;
+  readonly budget?: DisruptionBudget;
+  /** The machines that are down and use up the budget. */
+  readonly unavailable?: readonly string[];
 }
 
 /** The machines that may start, or why none may. Both are empty while machines are upgrading. */
@@ -90,9 +96,12 @@ export function orderUpgrades(facts: OrderFacts): Order {
   const order = (isReverting ? isMoving : controlPlanes.length > 0)
     ? nextControlPlane(controlPlanes, facts)
     : nextWorkers(pending.filter((machine) => !hasEtcd(machine)), facts);
-  return pulling.length === 0
-    ? order
-    : { ...order, next: order.next.filter((machine) => pulling.includes(machine)) };
+  // The control planes would wait forever for a worker that needs this version to recover.
+  const blocking = dueOf(pending).filter((machine) =>
+    machine.spec.ill && !hasEtcd(machine) && facts.unavailable?.includes(machine.metadata.id)
+  );
+  const next = [...new Set([...order.next, ...blocking])];
+  return { ...order, next: next.filter((each) => pulling.length === 0 || pulling.includes(each)) };
 }
 
 /** Unhealthy machines go first: they cost no capacity, and the upgrade may fix them. */
@@ -132,12 +141,20 @@ function nextControlPlane(
     : { next: [next] };
 }
 
-function nextWorkers(pending: readonly Upgrade[], { sets }: OrderFacts): Order {
+/** A healthy worker starts only if the budget has room, so that a failure stops those after it. */
+function nextWorkers(pending: readonly Upgrade[], { sets, budget }: OrderFacts): Order {
   const bySet = Map.groupBy(pending, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
-  const next = sets.flatMap((set) => {
+  const started = inPhase(pending, UpgradeState.UPGRADING).length;
+  const next: Upgrade[] = [];
+  for (const set of sets) {
     const own = bySet.get(set.metadata.id) ?? [];
     const room = upgradeLimitOf(set) - inPhase(own, UpgradeState.UPGRADING).length;
-    return dueOf(own).slice(0, Math.max(room, 0));
-  });
+    const limit = budget === undefined ? Infinity : limitOfSet(budget, set, Purpose.UPGRADE);
+    for (const machine of dueOf(own).slice(0, Math.max(room, 0))) {
+      // A machine that cannot pull its image keeps its place, and nothing else starts meanwhile.
+      const isExempt = machine.spec.ill || machine.spec.error !== "";
+      if (isExempt || started + next.length < limit) next.push(machine);
+    }
+  }
   return { next };
 }

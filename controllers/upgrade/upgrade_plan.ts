@@ -15,7 +15,7 @@ import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
 import { EngineReason } from "../../cosi/reasons.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type MachineUpgradeSpec,
@@ -147,6 +147,7 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
       failure: isStillUnhealthy ? describeUnhealthy(wanted) : "",
       obstacle: "",
       boot: "",
+      retryAt: undefined,
       log: [],
       ...isSameImage(record.target, wanted) ? {} : { imageRisks: [] },
     }
@@ -299,6 +300,13 @@ function planDueUpgrade(
       changes: { status: "waiting up to a minute for the machine to become ready" },
       retryAfterMs: REQUEUE_MS,
     };
+  }
+  const yieldedMs = record.obstacle === "" ? instantMs(record.retryAt) - nowMs : 0;
+  if (yieldedMs > 0) {
+    const reason = UpgradeReason.WaitingForUpgradeOrder(
+      "other changes of its machine set go first",
+    );
+    return { changes: statusOf(reason), retryAfterMs: yieldedMs };
   }
   if (record.boot !== boot) {
     const { obstacle, retryAt } = record;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
@@ -22,6 +22,10 @@ import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
+import {
+  MachineDisruptionSpec_Step as DisruptionStep,
+  MachineDisruptionSpecSchema,
+} from "../../proto/gen/batuta/disruption_pb.ts";
 
 const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
 const NEW = { version: "1.13.9", talos: "1.13.9", schematic: "a" };
@@ -67,7 +71,8 @@ function plan(record: Changes, facts: Partial<UpgradeFacts>) {
       slotState: TURN,
       isAdmitted: true,
       attempt: "",
-      drain: { timeoutMs: 300_000, onTimeout: "block" },
+      disruption: undefined,
+      drainTimeoutMs: 300_000,
       hasPinnedEtcd: () => false,
       nowMs: 0,
       ...facts,
@@ -102,6 +107,11 @@ function decide(record: Changes, facts: Partial<UpgradeFacts>): string {
   }]`;
 }
 
+function disruption(fields: MessageInitShape<typeof MachineDisruptionSpecSchema>) {
+  const own = create(MachineDisruptionSpecSchema, fields);
+  return { disruption: { ...own, tickets: ["upgrade/0/1.13.9/a"] } };
+}
+
 const ORCHESTRA = { version: "11.0", talos: "1.12.10", schematic: "a" };
 const BLOCKED = { step: Step.DRAIN, obstacle: "a/b" };
 const BACK_UNHEALTHY = { boot: "2", seen: NEW, live: running(false) };
@@ -116,7 +126,7 @@ const AT_RISK = { quorumRisk: EtcdReason.EtcdQuorumAtRisk("no quorum") };
 const UNREAD = { slotState: { ...TURN, restoreHold: RolloutReason.WaitingForRestoreCheck() } };
 
 const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, RegExp]>> = {
-  "begins with its slot": [{}, {}, /^UPGRADING INSPECT:/],
+  "begins with its slot": [{}, {}, /^UPGRADING DRAIN:/],
   "does not install without a spare etcd member": [
     { step: Step.INSTALL },
     AT_RISK,
@@ -183,15 +193,31 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
     wanted: { ...ORCHESTRA, version: "11.1" },
     seen: ORCHESTRA,
   }, /^DUE/],
-  "goes on asking pods that may not leave": [
+  "reports a drain that has timed out": [
     BLOCKED,
-    LATE,
-    /DRAIN drain: .*cannot be drained: a\/b.*\[DrainTimedOut/,
+    disruption({ step: DisruptionStep.DRAIN, reason: "a/b", reasonCode: "DrainTimedOut" }),
+    /DRAIN: a\/b \[DrainTimedOut/,
   ],
-  "gives pods their time before it reboots anyway": [
+  "installs nothing before its disruption is ready": [BLOCKED, {}, /DRAIN: .*disruption budget/],
+  "continues when its disruption is ready": [
     BLOCKED,
-    { drain: { timeoutMs: 300_000, onTimeout: "proceed" } },
-    /DRAIN drain/,
+    disruption({ step: DisruptionStep.READY }),
+    /PREPARE_ETCD:/,
+  ],
+  "returns its slot to the fix of another machine": [
+    BLOCKED,
+    disruption({ mustYield: true }),
+    /RELEASE:/,
+  ],
+  "requests no slot right after it has returned one": [
+    { retryAt: timestampFromMs(1) },
+    { slotState: { ...TURN, slot: undefined } },
+    /^DUE NONE: other changes/,
+  ],
+  "stops waiting for the budget when another machine has failed": [
+    BLOCKED,
+    { ...disruption({}), hasFailedElsewhere: true },
+    /RELEASE:/,
   ],
   "gives a drain up when the change is undone": [BLOCKED, { wanted: OLD }, /RELEASE:/],
   "finishes an installation that is undone": [
@@ -244,7 +270,7 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
   "drains it first if the drain was skipped and it is ready now": [
     { step: Step.RECOVER, ill: true },
     { ...BACK_UNHEALTHY, live: running(true), nowMs: 61_000, wanted: OLD },
-    /INSPECT:/,
+    /DRAIN:/,
   ],
   "downgrades etcd before a control plane gets an older etcd": [
     ETCD_STEP,

@@ -2,7 +2,7 @@
 
 /**
  * Allows the machines of a cluster to start their Talos upgrades in order, while the upgraded
- * machines are healthy and the user's KubernetesHealthChecks pass.
+ * machines are healthy.
  *
  * @module
  */
@@ -10,17 +10,20 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf, type Reason } from "../../base/reason.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
+import { every, type FactsOf, first, many, one, quiet } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
-import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
+import { disruptionBudgetOf } from "../../resources/cluster/disruption_budget.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
+import { storedReason } from "../../resources/reasons/catalogue.ts";
+import { RiskPolicy } from "../../resources/risk/risk.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -49,14 +52,14 @@ const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
   sets: many(MachineSet, LABEL_CLUSTER),
   status: quiet(one(TalosUpgradeStatus)),
-  current: one(UpgradeRollout),
   bootstrap: one(ClusterBootstrapStatus),
   maintenance: one(ClusterMaintenance),
   rotation: one(ClusterSecretsRotationStatus),
   recovery: one(EtcdRecoveryStatus),
   kubernetes: one(KubernetesRollout),
   checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
-  results: many(KubernetesHealthCheckStatus, LABEL_CLUSTER),
+  policy: first(every(RiskPolicy)),
+  disruptions: one(ClusterDisruptions),
   peers: OTHER_TARGETS,
   recheck: RECHECK_SOURCES,
 };
@@ -70,8 +73,6 @@ type RolloutFacts = FactsOf<typeof INPUTS> & {
   readonly regression?: ClusterRegression | undefined;
 };
 
-/** The maximum length of a health check's output in the upgrade status, in characters. */
-const MAX_OUTPUT_LENGTH = 256;
 /** The interval between two rechecks of the upgraded machines, in ms. */
 const RECHECK_MS = 5_000;
 
@@ -88,7 +89,17 @@ export function upgradeRolloutController(
     keepsPrimary: false,
     gather: async (cluster, reader, { inputs, signal }) => {
       const version = cluster.spec.talosVersion;
-      const facts = { ...inputs, version, isReverting: isReverting(version, inputs.status) };
+      const facts = {
+        ...inputs,
+        version,
+        isReverting: isReverting(version, inputs.status),
+        budget: disruptionBudgetOf(
+          settingsOf(cluster.metadata),
+          inputs.policy,
+          inputs.checks.length > 0,
+        ),
+        unavailable: inputs.disruptions?.spec.unavailable ?? [],
+      };
       const [next] = orderUpgrades(facts).next;
       const machine = next && hasEtcd(next)
         ? await reader.find(Machine, next.metadata.id)
@@ -164,11 +175,8 @@ function planUpgradeRollout(
   }
   const hold = findHold(facts.maintenance?.spec, nowMs);
   const blocker = findBlocker(cluster, facts) ?? whyRegressed(facts);
-  const isChecked = blocker === undefined && order.next.length > 0 && !facts.isReverting &&
-    facts.checks.length > 0;
-  const round = isChecked ? roundOf(talosVersion, facts) : undefined;
-  const reason = round === undefined ? blocker : whyNotPassed(round, facts);
-  const admitted = reason === undefined ? order.next : fixesOf(talosVersion, facts);
+  const admitted = blocker === undefined ? order.next : fixesOf(talosVersion, facts);
+  const reason = blocker ?? whyWaiting(facts);
   const quotas = sets.map(({ metadata: { id } }) =>
     [
       id,
@@ -182,7 +190,6 @@ function planUpgradeRollout(
       admitted: admitted.map(ticketOf),
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
-      checkRound: round,
     },
     // A maintenance window opens and closes without a watch event.
     ...(facts.maintenance === undefined ? {} : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
@@ -209,27 +216,11 @@ function whyBusy(
   return rotation?.spec.phase ? busy("the CA rotation must finish first") : undefined;
 }
 
-/** Identifies a health check run. Results expire when a machine finishes or the upgrade waits. */
-function roundOf(version: string, { machines, current, nowMs }: RolloutFacts): string {
-  const progress = `${version}/${machines.reduce((sum, { spec }) => sum + spec.rounds, 0)}/`;
-  const before = current?.spec.checkRound;
-  return before?.startsWith(progress) ? before : `${progress}${nowMs}`;
-}
-
-function whyNotPassed(round: string, { checks, results }: RolloutFacts): Reason | undefined {
-  const open = checks.flatMap(({ metadata: { id } }) => {
-    const result = results.find(({ metadata, spec }) =>
-      metadata.id === id && spec.checkRound === round
-    )?.spec;
-    if (result?.state === CheckState.PASSED) return [];
-    const words = (result?.output || result?.error || "").slice(0, MAX_OUTPUT_LENGTH);
-    return { id, words };
-  });
-  if (open.length === 0) return undefined;
-  const message = open.map(({ id, words }) =>
-    `health check "${id}" ${words === "" ? "is running" : `fails: ${words}`}`
-  ).join("; ");
-  return open.some(({ words }) => words !== "")
-    ? UpgradeReason.UpgradeCheckFailed(message)
-    : UpgradeReason.TalosUpgradeInProgress(message);
+/** What blocks a machine that has started, and waits for the disruption budget or a health check. */
+function whyWaiting({ disruptions, machines }: RolloutFacts): Reason | undefined {
+  const started = machines.filter(({ spec }) => spec.standing === UpgradeState.UPGRADING);
+  return disruptions?.spec.waits
+    .filter(({ machine }) => started.some(({ metadata }) => metadata.id === machine))
+    .map(({ reason, reasonCode }) => storedReason(reasonCode, reason))
+    .find(({ severity }) => severity === "blocked");
 }

@@ -20,11 +20,12 @@ export type UpgradeEvent =
   /** The machine is in maintenance mode, and its Talos is too old for the cluster. */
   | "maintenanceUpgradeDue"
   | "maintenanceUpgradeEnded"
-  | "nodeFound"
+  /** The machine's MachineDisruption has its grant, and has finished or skipped the drain. */
   | "drained"
-  /** There is no node, the node is unhealthy, or the drain timed out with `reboot-anyway`. */
-  | "drainSkipped"
-  /** The target changed, quorum is at risk, or the machine was locked, rebooted or unreachable. */
+  /**
+   * The target changed, quorum is at risk, another machine needs the slot, or this one was locked,
+   * rebooted or unreachable.
+   */
   | "canceled"
   | "etcdCompatible"
   | "installed"
@@ -50,20 +51,17 @@ const { NONE, INSPECT, DRAIN, PREPARE_ETCD, INSTALL, REBOOT, RETURN, RECOVER, RE
 /** From INSTALL on the disk may have changed: the upgrade cannot be canceled before the next boot. */
 const AFTER_BOOT = { booted: RECOVER, maintenanceUpgradeEnded: NONE };
 
+const DRAINING = { status: "draining the node", on: { drained: PREPARE_ETCD, canceled: RELEASE } };
+
 /** All steps but NONE hold the machine's rollout slot. */
 const STATES: Readonly<Record<Step, State>> = {
   [NONE]: {
     status: "",
-    on: { slotGranted: INSPECT, maintenanceUpgradeDue: INSTALL },
+    on: { slotGranted: DRAIN, maintenanceUpgradeDue: INSTALL },
   },
-  [INSPECT]: {
-    status: "cordoning the node",
-    on: { nodeFound: DRAIN, drainSkipped: PREPARE_ETCD, canceled: RELEASE },
-  },
-  [DRAIN]: {
-    status: "draining the node",
-    on: { drained: PREPARE_ETCD, drainSkipped: PREPARE_ETCD, canceled: RELEASE },
-  },
+  // Only earlier releases have stored this step.
+  [INSPECT]: DRAINING,
+  [DRAIN]: DRAINING,
   [PREPARE_ETCD]: {
     status: "preparing to install Talos",
     on: { etcdCompatible: INSTALL, canceled: RELEASE },
@@ -86,7 +84,7 @@ const STATES: Readonly<Record<Step, State>> = {
       healthy: RELEASE,
       failed: RELEASE,
       rollbackRequested: PREPARE_ETCD,
-      rollbackNeedsDrain: INSPECT,
+      rollbackNeedsDrain: DRAIN,
     },
   },
   [RELEASE]: {

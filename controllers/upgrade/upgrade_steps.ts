@@ -9,6 +9,8 @@
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { MachineDisruptionSpec_Step as DisruptionStep } from "../../proto/gen/batuta/disruption_pb.ts";
 import {
   type MachineUpgradeSpec,
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -16,7 +18,13 @@ import {
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { changesEtcd, etcdDowngradeFor } from "../../resources/talos/compatibility.ts";
-import { drainVerdict } from "../drain/drain.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
+import {
+  findDisruptionWait,
+  findYield,
+  isReleased,
+  upgradeTicketOf,
+} from "../disruption/clearance.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
 import { QUORUM_POLL_MS } from "../rollout/quorum_recheck.ts";
@@ -51,6 +59,9 @@ const REBOOT_MS = 5 * 60_000;
 export const LOST_MS = 15 * 60_000;
 /** How long to wait for a locked machine, for etcd's quorum, or for an uncordon that fails, in ms. */
 const SKIPPED_MS = 2 * 60_000;
+
+/** An upgrade that has returned its slot for another change requests none for this long, in ms. */
+const YIELD_MS = 60_000;
 
 const RECOVERY_ADVICE =
   'roll back the upgrade, or retry it with "batuta ctl cluster upgrade --retry"';
@@ -111,7 +122,7 @@ function stepOf(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecisio
 /** Before the installation an upgrade can end without any change to the disk. */
 function isCanceled(record: MachineUpgradeSpec, facts: UpgradeFacts): boolean {
   return !isSameImage(record.target, facts.wanted) || isLocked(facts.slotState) ||
-    record.boot !== facts.boot || !isUp(facts) && elapsedMs(record, facts) > facts.drain.timeoutMs;
+    record.boot !== facts.boot || !isUp(facts) && elapsedMs(record, facts) > facts.drainTimeoutMs;
 }
 
 const UNREACHABLE: UpgradeDecision = {
@@ -122,17 +133,19 @@ const UNREACHABLE: UpgradeDecision = {
 function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   if (isCanceled(record, facts)) return advance(record, "canceled", facts);
   if (!isUp(facts)) return UNREACHABLE;
-  // The pods of a node that is not ready never terminate, and the upgrade may be the fix.
-  if (record.ill && !isTalosReady(facts.live)) return advance(record, "drainSkipped", facts);
-  const verdict = record.obstacle === ""
-    ? "continue"
-    : drainVerdict(facts.drain, elapsedMs(record, facts));
-  if (verdict === "proceed") return advance(record, "drainSkipped", facts);
-  const error = verdict === "block"
-    ? `the node cannot be drained: ${record.obstacle}; add capacity or relax the ` +
-      'PodDisruptionBudget, or stop the pods with "batuta ctl cluster upgrade --reboot-anyway"'
-    : "";
-  return calling(record.step === Step.INSPECT ? "inspect" : "drain", record, { error });
+  const { disruption, nowMs } = facts;
+  const ticket = upgradeTicketOf(record);
+  const wait = findDisruptionWait(disruption, ticket);
+  if (wait === undefined) return advance(record, "drained", facts);
+  const isQueued = disruption?.step === DisruptionStep.QUEUED;
+  if (findYield(disruption, ticket) !== undefined || isQueued && facts.hasFailedElsewhere) {
+    return advance(record, "canceled", facts, { retryAt: timestampFromMs(nowMs + YIELD_MS) });
+  }
+  const error = wait.code === RemovalReason.DrainTimedOut.code ? wait.message : "";
+  return {
+    changes: { status: wait.message, reasonCode: wait.code, obstacle: "", error },
+    retryAfterMs: REQUEUE_MS,
+  };
 }
 
 function prepareEtcd(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
@@ -262,15 +275,18 @@ function recover(
   return { changes: { obstacle, error: "" }, retryAfterMs: HEALTH_POLL_MS };
 }
 
-/** Whether the node is still cordoned, or the fallback or an etcd downgrade is still active. */
+/** Whether the fallback, an etcd downgrade or the cordon of an earlier release is still active. */
 export function needsCleanUp(record: MachineUpgradeSpec, facts: UpgradeFacts): boolean {
   return record.cordoned ||
     (record.hasFallback || record.cancelsEtcdDowngrade) && isTalosReady(facts.live);
 }
 
 function release(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
-  if (needsCleanUp(record, facts) && elapsedMs(record, facts) < SKIPPED_MS) {
-    return calling("cleanUp", record);
+  if (elapsedMs(record, facts) < SKIPPED_MS) {
+    if (needsCleanUp(record, facts)) return calling("cleanUp", record);
+    if (!isReleased(facts.disruption, upgradeTicketOf(record))) {
+      return { changes: {}, retryAfterMs: REQUEUE_MS };
+    }
   }
   return advance(record, "released", facts, { rounds: record.rounds + 1, boot: "" });
 }

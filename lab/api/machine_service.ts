@@ -4,7 +4,11 @@
 
 import { CodedError } from "../../base/errors.ts";
 import { ContainerdNamespace } from "../../proto/gen/talos/common_pb.ts";
-import { MachineService, type ResetRequest } from "../../proto/gen/talos/machine_pb.ts";
+import {
+  MachineService,
+  RebootRequest_Mode,
+  type ResetRequest,
+} from "../../proto/gen/talos/machine_pb.ts";
 import { type Handlers, implementService, type Service } from "../../rpc/grpc/service.ts";
 import { applyTo } from "../boot/activate.ts";
 import { applyConfiguration } from "./apply.ts";
@@ -57,8 +61,8 @@ function powerHandlers(boot: Boot): MachineHandlers {
         }),
       ],
     }),
-    reboot: () => {
-      requestReboot(boot, actorId);
+    reboot: ({ mode }) => {
+      requestReboot(boot, actorId, mode === RebootRequest_Mode.POWERCYCLE);
       return { messages: [{ actorId }] };
     },
     shutdown: () => {

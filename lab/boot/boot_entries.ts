@@ -10,7 +10,10 @@
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { valueAt } from "../../kubernetes/objects.ts";
 import { talosMinor } from "../../lang/version.ts";
-import type { UpgradeRequest } from "../../proto/gen/talos/machine_pb.ts";
+import {
+  type UpgradeRequest,
+  UpgradeRequest_RebootMode,
+} from "../../proto/gen/talos/machine_pb.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { type Boot, inPhase } from "./boot.ts";
 import type { Installation } from "../disk.ts";
@@ -76,7 +79,7 @@ export function switchEntries(boot: Boot): void {
  */
 export async function upgradeAndReboot(
   boot: Boot,
-  { image, preserve, force }: UpgradeRequest,
+  { image, preserve, force, rebootMode }: UpgradeRequest,
 ): Promise<void> {
   checkReady(boot);
   const installer = await pullInstaller(boot, image).catch((cause) => {
@@ -90,7 +93,7 @@ export async function upgradeAndReboot(
       throw new CodedError("unknown", "etcd would have no quorum during the upgrade");
     }
   }
-  requestUpgradeReboot(boot, async () => {
+  requestUpgradeReboot(boot, rebootMode === UpgradeRequest_RebootMode.POWERCYCLE, async () => {
     await inPhase(boot, "upgrade", boot.core.pace.installMs);
     writeSystem(boot, image, installer);
   });

@@ -16,12 +16,14 @@ import {
   isSeparateVolume,
   PARTITION_LABELS,
   type PartitionLabel,
+  systemDiskPath,
   wipePartitions,
 } from "../disk.ts";
 import { leaveEtcd } from "../etcd/member.ts";
 import { setStage } from "./status.ts";
 import { hasVolumes } from "../resources/volumes.ts";
 import { hasFullMaintenanceApi } from "../versions.ts";
+import { countCall } from "../machine_core.ts";
 
 /** `talosctl reboot` pauses for a second, and hangs if the machine is already back by then. */
 const FOLLOWED_STOP_MS = 2_500;
@@ -38,8 +40,13 @@ interface ShutdownPlan {
 }
 
 /** Restarts the machine. */
-export function requestReboot(boot: Boot, actorId = ""): void {
-  startShutdown(boot, { sequence: "reboot", stage: "rebooting", how: "reboot", actorId });
+export function requestReboot(boot: Boot, actorId = "", isPowerCycle = false): void {
+  const how = restartOf(boot, isPowerCycle);
+  startShutdown(boot, { sequence: "reboot", stage: "rebooting", how, actorId });
+}
+
+function restartOf({ core }: Boot, isPowerCycle: boolean): BootEnd {
+  return core.quirks.hangsInKexec && !isPowerCycle ? "off" : "reboot";
 }
 
 /** Turns the machine off. */
@@ -48,8 +55,13 @@ export function requestShutdown(boot: Boot, actorId = ""): void {
 }
 
 /** Replaces the system and restarts the machine. */
-export function requestUpgradeReboot(boot: Boot, prepare: () => Promise<void>): void {
-  startShutdown(boot, { sequence: "upgrade", stage: "upgrading", how: "reboot", prepare });
+export function requestUpgradeReboot(
+  boot: Boot,
+  isPowerCycle: boolean,
+  prepare: () => Promise<void>,
+): void {
+  const how = restartOf(boot, isPowerCycle);
+  startShutdown(boot, { sequence: "upgrade", stage: "upgrading", how, prepare });
 }
 
 /**
@@ -72,6 +84,8 @@ export function requestReset(boot: Boot, request: ResetRequest): void {
       await inPhase(boot, "cleanup", boot.core.pace.applyMs);
       if (request.graceful && isEtcdMember) leaveEtcd(boot);
       wipe(boot, labels);
+      // Emulated data disks have no content, so only this counter records the wipe.
+      for (const path of request.userDisksToWipe) countCall(boot.core, `WipeUserDisk ${path}`);
     },
   });
 }
@@ -99,10 +113,7 @@ function checkReset(boot: Boot, request: ResetRequest): PartitionLabel[] {
       "reset failed: invalid input, wipe mode SYSTEM_DISK excludes user_disks_to_wipe",
     );
   }
-  const disks = new Set(boot.core.hardware.disks.map(({ name }) => `/dev/${name}`));
-  for (const disk of userDisksToWipe) {
-    if (!disks.has(disk)) throw new CodedError("invalidArgument", `disk "${disk}" does not exist`);
-  }
+  for (const path of userDisksToWipe) checkUserDisk(boot, path);
   const own = boot.core.disk.separateVolumes ?? [];
   const wiped = new Set(
     systemPartitionsToWipe.filter(({ wipe }) => wipe).map(({ label }) => label),
@@ -122,6 +133,16 @@ function checkReset(boot: Boot, request: ResetRequest): PartitionLabel[] {
   if (mode === WipeMode.USER_DISKS) return [];
   if (systemPartitionsToWipe.length === 0) return [...PARTITION_LABELS, ...own];
   return [...PARTITION_LABELS, ...own].filter((label) => wiped.has(label));
+}
+
+function checkUserDisk({ core }: Boot, path: string): void {
+  const disk = core.hardware.disks.find(({ name }) => `/dev/${name}` === path);
+  const problem = disk === undefined
+    ? "does not exist"
+    : disk.readonly
+    ? "is read-only"
+    : path === systemDiskPath(core.disk) && "is the system disk";
+  if (problem) throw new CodedError("invalidArgument", `disk "${path}" ${problem}`);
 }
 
 function wipe(boot: Boot, labels: readonly PartitionLabel[]): void {

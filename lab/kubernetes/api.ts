@@ -77,6 +77,10 @@ export function answerKubernetes(
   if (method === "GET" && path === "/apis") {
     return json(200, { kind: "APIGroupList", apiVersion: "v1", groups: [] });
   }
+  if (method === "GET" && path === "/apis/storage.k8s.io/v1/volumeattachments") {
+    // Emulated pods have no volumes.
+    return json(200, { kind: "VolumeAttachmentList", apiVersion: "storage.k8s.io/v1", items: [] });
+  }
   const leased = state.nodes.find(NODE_LEASE.exec(path)?.[1] ?? "");
   if (method === "GET" && leased !== undefined) {
     return json(200, renderLease(leased, state.nowMs(), state.leaseIntervalMs ?? 1));

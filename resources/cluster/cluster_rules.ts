@@ -7,7 +7,14 @@ import type { Change, Metadata, Refuse } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCK_GUARD, ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
-import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules.ts";
+import {
+  annotationField,
+  defineRules,
+  hasChanged,
+  onRemoval,
+  onWrite,
+  type Rule,
+} from "../rules.ts";
 import { FeaturesConfig } from "../system/features_config.ts";
 import { isDetaching, REMOVED_BY_UNLOCK } from "./adoption.ts";
 import { checkAdoptionAnnotations, checkDetach, checkImport } from "./adoption_rules.ts";
@@ -17,7 +24,7 @@ import { checkEndpointChange, checkEndpointSyntax, checkTalosName } from "./endp
 import { checkImageSources } from "./image_source_rules.ts";
 import { checkDiskEncryption } from "./encryption_rules.ts";
 import { checkVariableSources } from "../config/assignment_rules.ts";
-import { checkSettings } from "./settings.ts";
+import { checkSettings, SETTINGS } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
 import { checkImageSettings } from "../talos/upgrade_rules.ts";
@@ -115,6 +122,13 @@ const checkEmbeddedDiscovery: ClusterRule = ({ spec, stored }, refuse, { list })
   );
 };
 
+const checkHealthChecks: ClusterRule = ({ metadata }, refuse, { problemOf }) => {
+  const { key } = SETTINGS.healthChecks;
+  const text = metadata.annotations[key];
+  const problem = text === undefined ? undefined : problemOf.healthChecks(text);
+  if (problem !== undefined) refuse(annotationField(key), problem);
+};
+
 /** Rules of a Cluster. */
 export const clusterRules = defineRules({
   type: Cluster,
@@ -136,6 +150,7 @@ export const clusterRules = defineRules({
   ],
   meaning: [
     onWrite(checkImport),
+    onWrite(checkHealthChecks),
     checkDetach,
     checkClusterProtection,
     onWrite(checkVersionChoice),

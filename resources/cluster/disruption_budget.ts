@@ -3,6 +3,9 @@
 /** Derives a cluster's disruption budget and drain mode from its settings and the server's. @module */
 
 import type { Resource } from "../../cosi/resource.ts";
+import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
+import type { MachineSet } from "./machine_set.ts";
 import type { RiskPolicy } from "../risk/risk.ts";
 import type { Settings } from "./settings.ts";
 
@@ -40,6 +43,27 @@ export function disruptionBudgetOf(
 /** Whether a budget can make a machine wait. */
 export function isLimited({ maxUnavailable, failureDomain }: DisruptionBudget): boolean {
   return maxUnavailable !== Infinity || failureDomain !== undefined;
+}
+
+/**
+ * How many machines of the cluster may be down once one of this set is. A requested reboot or drain
+ * needs no rollout slot, so it always has a limit.
+ */
+export function limitOfSet(
+  { maxUnavailable, isDefault }: DisruptionBudget,
+  set: Resource<typeof MachineSet> | undefined,
+  purpose: Purpose,
+): number {
+  const isRequested = purpose === Purpose.REBOOT || purpose === Purpose.DRAIN;
+  if (maxUnavailable === Infinity ? !isRequested : !isDefault) return maxUnavailable;
+  if (set === undefined || LABEL_CONTROL_PLANE_ROLE in set.metadata.labels) return 1;
+  const { upgradeStrategyConfig, deleteStrategyConfig, updateStrategyConfig } = set.spec;
+  const config = purpose === Purpose.UPGRADE
+    ? upgradeStrategyConfig
+    : purpose === Purpose.REMOVAL
+    ? deleteStrategyConfig
+    : updateStrategyConfig;
+  return config?.rolling?.maxParallelism || 1;
 }
 
 /** How a machine is drained. */

@@ -6,7 +6,7 @@ import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { IN_CLUSTER } from "../permissions.ts";
 
-/** A job that must succeed before the next machine is upgraded. */
+/** A job that must succeed before the next machine is taken down. */
 export const KubernetesHealthCheck = defineResource({
   type: "KubernetesHealthChecks.omni.sidero.dev",
   namespace: "default",
@@ -14,7 +14,7 @@ export const KubernetesHealthCheck = defineResource({
   writer: "clients",
   permissions: IN_CLUSTER,
   access: writable(KubernetesHealthCheckSpecSchema, {
-    reader: readBy("upgrade.UpgradeRolloutController"),
+    reader: readBy("disruption.ClusterDisruptionsController"),
     fields: {
       job: readBy("upgrade.HealthCheckController"),
       interval: readBy("upgrade.HealthCheckController"),

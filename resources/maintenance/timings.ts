@@ -2,7 +2,7 @@
 
 /**
  * A cluster's try mode timeout and health gate stabilization period, with their defaults. The drain
- * timeout is in `controllers/drain/drain.ts`.
+ * timeout is in `resources/cluster/settings.ts`.
  *
  * @module
  */

@@ -8,6 +8,7 @@ import { BackupReason } from "./backup.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";
 import { DoctorReason } from "./doctor.ts";
+import { DisruptionReason } from "./disruption.ts";
 import { EncryptionReason } from "./encryption.ts";
 import { EtcdReason } from "./etcd.ts";
 import { JoinReason } from "./join.ts";
@@ -39,6 +40,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Risky changes", RiskReason),
   area("Disk encryption", EncryptionReason),
   area("Rollouts, pauses and locks", RolloutReason),
+  area("Disruption budgets and health checks", DisruptionReason),
   area("etcd", EtcdReason),
   area("Talos upgrades", UpgradeReason),
   area("Staged upgrades", StagedUpgradeReason),

@@ -30,6 +30,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovingMachine RepairInProgress ResourcePending RetryingAfterError SharedUUIDPending
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
+    WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
+    RebootInProgress
     WaitingForCanary WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
@@ -47,6 +49,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterManagedElsewhere StagedUpgradeAborted StagedUpgradePaused StagedUpgradeWaitsForCluster
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
+    DisruptionBudgetExhausted HealthCheckFailed
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
@@ -54,7 +57,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
     ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
-    DrainTimedOut DuplicateHostname
+    DrainTimedOut RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired

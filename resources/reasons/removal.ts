@@ -29,11 +29,10 @@ export const RemovalReason = defineReasons({
   DrainTimedOut: {
     severity: "actionRequired",
     message: (detail: string) => detail,
-    description: "The drain before a Talos upgrade has exceeded the drain timeout. Batuta keeps " +
-      "evicting.",
-    nextStep:
-      "Add node capacity for the evicted pods, relax the PodDisruptionBudget, or run `ctl cluster upgrade " +
-      "--reboot-anyway`.",
+    description: "A drain has exceeded the drain timeout. Batuta keeps evicting.",
+    nextStep: "Add node capacity for the evicted pods, or relax the PodDisruptionBudget. To stop " +
+      "the pods with the node, run `ctl cluster upgrade --reboot-anyway` in an upgrade, or " +
+      "`ctl machine release` in a removal.",
   },
   WaitingForReconnect: {
     severity: "progress",

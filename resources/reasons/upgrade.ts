@@ -38,7 +38,7 @@ export const UpgradeReason = defineReasons({
   UpgradeCheckFailed: {
     severity: "blocked",
     message: (detail: string) => detail,
-    description: "The Job of a KubernetesHealthCheck failed, so no further machine is upgraded.",
+    description: "A health check of the cluster fails, so no further machine is upgraded.",
     nextStep: "Fix what the health check reports. Batuta runs the Job again after its interval.",
     command: "batuta ctl get kuberneteshealthcheckstatuses",
   },

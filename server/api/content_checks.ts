@@ -10,6 +10,7 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
+import { objectChecksProblem } from "../../controllers/disruption/object_checks.ts";
 import { checkJobProblem } from "../../controllers/upgrade/check_job.ts";
 import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
@@ -37,6 +38,7 @@ const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
   overlay: (text) => refusalOf(() => parseOverlay(text)),
+  healthChecks: objectChecksProblem,
   gitUrl: (text) => refusalOf(() => parseGitUrl(text)),
   // A failed `ssh-keyscan` must not result in trusting the first key that is presented.
   hostKeys: (text) =>

@@ -90,7 +90,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
       : tryRepeatable(dryRun, change);
   const predict = ({ context }: Trial) =>
     forecast(
-      { ...context, generatingMs: GENERATING_MS },
+      { ...context, kubernetes: options.kubernetes, generatingMs: GENERATING_MS },
       configs,
       talos,
       () => checkJoiningMachines(context, configs),

@@ -24,6 +24,7 @@ import type { Context } from "./context.ts";
 import { openGitSources } from "./git_sources.ts";
 import { startHistory } from "./history.ts";
 import type { MachineChannel } from "./machine_channel.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 
 /** Everything that a write of a user's resource passes through. */
 export type WritePath = ReturnType<typeof openWritePath>;
@@ -34,6 +35,7 @@ export function openWritePath(
   authorizer: Authorizer,
   state: StateCore,
   { logs, talos }: MachineChannel,
+  { api: kubernetes }: { readonly api: KubernetesApi },
   isIdle: () => boolean,
 ) {
   const { config, decompressor } = context;
@@ -59,6 +61,7 @@ export function openWritePath(
     policy,
     book,
     talos,
+    kubernetes,
     // A plan does not test a bucket, because the test writes to it.
     extendPolicy: (policy) => withBackupChecks(policy, { ...checks, findArchive: () => undefined }),
     extendPolicyToApply: (policy) => withBackupChecks(policy, { ...checks, findArchive }),

@@ -33,7 +33,7 @@ export function viewServices(
     >
     & Pick<MachineChannel, "talos">,
   sessions: MachineChannel["sessions"],
-  { watches }: KubernetesAccess,
+  { watches, api: kubernetes }: KubernetesAccess,
 ): Service[] {
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const { config, configPath } = context;
@@ -47,6 +47,6 @@ export function viewServices(
       announcements: context.announcements,
       readableChanges,
     }),
-    createPreviewService({ ...options, types: CATALOGUE, ...configSources(context) }),
+    createPreviewService({ ...options, kubernetes, types: CATALOGUE, ...configSources(context) }),
   ];
 }

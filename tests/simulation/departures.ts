@@ -237,8 +237,6 @@ class Departures {
       kubernetes: {
         ...HEALTHY_KUBERNETES,
         setUnschedulable: none,
-        listLeavingPods: none,
-        evict: none,
         deleteNode: none,
       },
       talos: {

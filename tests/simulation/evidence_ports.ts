@@ -8,6 +8,7 @@ import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import type { Components } from "./components.ts";
+import { NOTHING_TO_DRAIN } from "../../controllers/disruption/testing.ts";
 
 const UNREACHABLE = new CodedError("unavailable", "No API server answers");
 
@@ -26,9 +27,7 @@ export function clusterSecrets(): Promise<Uint8Array> {
 
 /** Fake drain calls for nodes without pods. */
 export const EMPTY_NODES = {
-  setUnschedulable: () => Promise.resolve(),
-  listLeavingPods: () => Promise.resolve([]),
-  evict: () => Promise.resolve({ kind: "evicted" } as const),
+  ...NOTHING_TO_DRAIN,
   deleteNode: () => Promise.resolve(true),
 };
 

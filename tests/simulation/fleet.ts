@@ -38,6 +38,10 @@ import { Chance } from "./chance.ts";
 import { EMPTY_NODES, kubernetesEvidence } from "./evidence_ports.ts";
 import { FleetMachine, type LifeStage } from "./fleet_machine.ts";
 import { VirtualClock } from "./virtual_clock.ts";
+import { disruptionControllers } from "../../controllers/disruption/testing.ts";
+import type { DrainPort } from "../../controllers/disruption/drain.ts";
+import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
+import { createTeardownPort } from "../../server/start/teardown_port.ts";
 
 const STAGES: Readonly<Record<LifeStage, Stage>> = {
   running: Stage.MACHINE_STAGE_RUNNING,
@@ -77,6 +81,10 @@ export class Fleet {
   faultRate = 0;
   /** False shows the health gate only healthy components. */
   hasEvidence = true;
+  /** The cluster has a disruption budget of one machine, and strict drains. */
+  readonly hasBudget: boolean;
+  /** The nodes and pods, if the simulation has any. */
+  nodes: Partial<DrainPort> = {};
   /** Further controllers of the server. */
   more = (_ports: FleetPorts): Controller[] => [];
   /** A hook that writes additional resources when a machine's session reports. */
@@ -93,12 +101,14 @@ export class Fleet {
 
   constructor(seed: number, config: string, hasCanary = false) {
     this.chance = new Chance(seed);
+    this.hasBudget = seed % 3 === 0;
     const { clock, chance } = this;
     const faultRate = (): number => this.faultRate;
     const machinesOf = (prefix: "c" | "w"): FleetMachine[] =>
       [1, 2, 3].map((number) => {
         const [id, isControlPlane] = [`${prefix}${number}`, prefix === "c"];
-        return new FleetMachine({ id, isControlPlane, config, clock, chance, faultRate });
+        const onReboot = (machine: FleetMachine) => this.#checkBudget(machine);
+        return new FleetMachine({ id, isControlPlane, config, clock, chance, faultRate, onReboot });
       });
     this.sets = [
       { name: "control", isControlPlane: true, limit: 1, machines: machinesOf("c") },
@@ -163,8 +173,15 @@ export class Fleet {
     }
   }
 
+  /** With a budget, a healthy machine reboots only while no other one does, in any set. */
+  #checkBudget(machine: FleetMachine): void {
+    const other = this.machines.find(({ isRebooting }) => isRebooting);
+    if (!this.hasBudget || machine.isDown || other === undefined || other === machine) return;
+    this.violate(`${machine.id} reboots while ${other.id} does`);
+  }
+
   /** No more machines of a set than its limit are down at once, or ever run the same fatal flag. */
-  #inspect({ machines, limit, hasCanary }: FleetSet, machine: FleetMachine): void {
+  #inspect({ name, machines, limit, hasCanary }: FleetSet, machine: FleetMachine): void {
     const check = (affected: readonly FleetMachine[], what: string): void => {
       if (affected.length > limit) {
         this.violate(`${affected.map(({ id }) => id).join(", ")} ${what}`);
@@ -181,7 +198,12 @@ export class Fleet {
     if (this.#down.delete(machine)) return;
     this.#down.add(machine);
     if (hasCanary) return;
-    check(machines.filter(({ isDown, isUnplugged }) => isDown && !isUnplugged), "are down at once");
+    // A requested reboot holds no slot, so it may meet the restart of another worker's kubelet.
+    const requested = name === "workers" ? this.list(DisruptionRequest) : [];
+    const down = machines.filter(({ id, isDown, isUnplugged }) =>
+      isDown && !isUnplugged && requested.every(({ metadata }) => metadata.id !== id)
+    );
+    check(down, "are down at once");
   }
 
   /** Starts the server. */
@@ -193,13 +215,16 @@ export class Fleet {
       : HEALTHY_KUBERNETES;
     const ports = {
       talos: { ...this.#talos(), ...!this.hasEvidence && HEALTHY_TALOS },
-      kubernetes: { ...EMPTY_NODES, ...evidence },
+      kubernetes: { ...EMPTY_NODES, ...this.nodes, ...evidence },
       clock: this.clock,
     };
+    const state = this.#connect();
     this.#runtime = startRuntime({
-      state: this.#connect(),
+      state,
+      destroys: [DisruptionRequest],
       controllers: [
         machineSetSlotsController(ports),
+        ...disruptionControllers({ ...ports, teardown: createTeardownPort(state) }),
         clusterMachineConfigStatusController(ports),
         clusterMachineStatusController(ports),
         ...this.more(ports),

@@ -23,6 +23,8 @@ export interface FleetMachineOptions {
   readonly chance: Chance;
   /** The probability that a call fails, at this moment. */
   readonly faultRate: () => number;
+  /** Called before the machine begins to reboot. */
+  readonly onReboot?: (machine: FleetMachine) => void;
 }
 
 /** The stage that Talos reports. */
@@ -71,6 +73,10 @@ export class FleetMachine {
 
   get isUp(): boolean {
     return this.stage === "running" || this.stage === "booting";
+  }
+
+  get isRebooting(): boolean {
+    return this.#isBusy;
   }
 
   /** Whether Talos reports ready, which does not prove that the machine is healthy. */
@@ -137,6 +143,7 @@ export class FleetMachine {
 
   async reboot(): Promise<void> {
     const { clock, chance } = this.#options;
+    this.#options.onReboot?.(this);
     this.#isBusy = true;
     // After it has replied, the machine still looks healthy for a moment.
     await clock.sleep(chance.below(2_000));

@@ -5,6 +5,7 @@
  *
  * Changes with and without reboots, some of which break a component until they are reverted, lost calls,
  * locked and unplugged workers, and a server that is killed at random. `Fleet` checks the invariants.
+ * Every third seed has a disruption budget, and users who request reboots.
  * In the end nothing disturbs the cluster, and every machine must be healthy with the last configuration.
  *
  * @module
@@ -36,9 +37,18 @@ import { clusterSecrets, endpointOf } from "./evidence_ports.ts";
 import { Fleet, type FleetSet } from "./fleet.ts";
 import type { FleetMachine } from "./fleet_machine.ts";
 import type { SimulationResult } from "./simulation.ts";
+import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { DisruptionRequest, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";
+/** The annotations of the cluster. */
+export function annotationsOf({ hasBudget }: Fleet): Record<string, string> {
+  return hasBudget ? { [SETTINGS.maxUnavailable.key]: "1" } : {};
+}
+
 const OWNER = "config.ClusterMachineConfigStatusController";
 const FAULT_RATES = [0, 0, 0.05, 0.2] as const;
 /** The virtual duration of one step. */
@@ -111,7 +121,8 @@ export class Life {
   async begin(): Promise<void> {
     const { fleet } = this;
     await fleet.open();
-    await fleet.put(Cluster, CLUSTER, {});
+    await fleet.put(Cluster, CLUSTER, {}, {}, annotationsOf(fleet));
+    await fleet.put(RiskPolicy, RISK_POLICY_ID, { strictDisruptions: fleet.hasBudget });
     await fleet.put(ClusterBootstrapStatus, CLUSTER, { bootstrapped: true });
     await fleet.put(TalosConfig, CLUSTER, { ca: "YQ==", crt: "YQ==", key: "YQ==" });
     await fleet.put(ClusterSecret, CLUSTER, { data: await clusterSecrets() });
@@ -159,6 +170,7 @@ export class Life {
     }
     if (chance.happens(this.revertRate)) await this.#revert();
     if (chance.happens(0.02)) await this.#disturb();
+    if (fleet.hasBudget && chance.happens(0.005)) await this.#requestReboot();
     await this.#unlockAbsent();
     await fleet.report();
     await fleet.advance(STEP_MS);
@@ -204,13 +216,25 @@ export class Life {
     }
   }
 
+  async #requestReboot(): Promise<void> {
+    const { fleet } = this;
+    const { id, boot } = fleet.machines[fleet.chance.below(fleet.machines.length)] ?? {};
+    if (!id || !boot || fleet.list(DisruptionRequest).some((each) => each.metadata.id === id)) {
+      return;
+    }
+    fleet.note(`the user requests a reboot of ${id}`);
+    const ticket = `reboot-${fleet.clock.nowMs()}`;
+    await fleet.put(DisruptionRequest, id, { purpose: DisruptionPurpose.REBOOT, ticket, boot });
+  }
+
   /** Toggles the lock or the network cable of a random healthy worker. */
   async #disturb(): Promise<void> {
     const { fleet } = this;
     const workers = fleet.sets[1];
     const machine = workers?.machines[fleet.chance.below(3)];
     if (workers === undefined || machine === undefined || machine.isDown) return;
-    if (fleet.chance.happens(0.5)) {
+    // A locked machine that goes down is exempt from the budget.
+    if (fleet.hasBudget || fleet.chance.happens(0.5)) {
       machine.isUnplugged = !machine.isUnplugged;
       fleet.note(`${machine.id} is ${machine.isUnplugged ? "unplugged" : "plugged in"}`);
     } else {
@@ -278,6 +302,9 @@ export class Life {
       ...unhealthy.map(({ id }) => `${id} is not healthy`),
       ...marked.map(({ metadata }) => `${metadata.id} is still marked`),
       ...held.map(({ machine }) => `${machine} still has a slot`),
+      ...fleet.list(MachineDisruption).map(({ metadata, spec }) =>
+        `${metadata.id} is still disrupted: ${spec.reason}`
+      ),
     ];
   }
 }

@@ -23,7 +23,7 @@ import { MachineConfigGenOption } from "../../resources/config/machine_config_ge
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { CLUSTER, Life, STEP_MS } from "./rollout.ts";
+import { annotationsOf, CLUSTER, Life, STEP_MS } from "./rollout.ts";
 import type { SimulationResult } from "./simulation.ts";
 import {
   CRASHING,
@@ -142,6 +142,7 @@ async function begin(
   fleet.onSession = ({ id }) =>
     fleet.put(MachineStatus, id, { talosVersion: `v${systemOf(id).running}`, schematic: {} });
   const ports = upgradePorts(fleet, systemOf, heard);
+  fleet.nodes = ports.kubernetes;
   fleet.more = ({ talos, kubernetes }) => [
     machineUpgradeController({
       ...ports,
@@ -157,7 +158,7 @@ async function begin(
 
 async function setVersion(fleet: Fleet, talosVersion: string): Promise<void> {
   fleet.note(`version ${talosVersion}`);
-  await fleet.put(Cluster, CLUSTER, { talosVersion });
+  await fleet.put(Cluster, CLUSTER, { talosVersion }, {}, annotationsOf(fleet));
   for (const { id } of fleet.machines) {
     await fleet.put(SchematicConfiguration, id, { talosVersion });
   }

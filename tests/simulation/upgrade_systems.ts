@@ -16,6 +16,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCallResult } from "../../talos/upgrade.ts";
 import type { Fleet } from "./fleet.ts";
 import { FleetMachine } from "./fleet_machine.ts";
+import type { DrainPort } from "../../controllers/disruption/drain.ts";
 
 /** Versions with which a machine rolls back, stays unhealthy, or fails to install. */
 export const [CRASHING, UNHEALTHY, REFUSED] = ["1.13.1", "1.13.2", "1.13.3"] as const;
@@ -61,7 +62,7 @@ export function upgradePorts(
   fleet: Fleet,
   systemOf: (id: string) => System,
   heard: (call: string) => void,
-): UpgradePorts {
+): UpgradePorts & { readonly kubernetes: Partial<DrainPort> } {
   const onMachine = async <T>(
     name: string,
     target: TalosTarget,

@@ -220,7 +220,9 @@ const STEPS: Record<
   async "removals, upgrades and restores report their impact"({ ids, state }, { preview }) {
     strictEqual(
       wordsOf(await preview(removal(MachineSetNode, ids[1]))),
-      "DATA_LOSS Drains and wipes 1 machine of one-workers.",
+      "DATA_LOSS Drains and wipes 1 machine of one-workers.\n! A removal wipes a machine when its " +
+        'drain times out, despite any PodDisruptionBudget; "batuta ctl cluster disruptions one ' +
+        '--drain strict" changes that.',
     );
     match(
       wordsOf(await preview(removal(Cluster, "one"))),

@@ -14,6 +14,7 @@ import {
   serverCommand,
   yesOption,
 } from "../options.ts";
+import { disruptionCommands } from "./disruption_command.ts";
 import { handoverCommands } from "./handover_command.ts";
 import { lifecycleCommands } from "./lifecycle_command.ts";
 
@@ -223,6 +224,7 @@ export function clusterCommand(): CommandUnknownOpts {
     protectCommand("protect", "turn on deletion protection, which allows all other changes"),
     protectCommand("unprotect", "turn off deletion protection"),
     ...maintenanceCommands(),
+    ...disruptionCommands(),
     ...etcdCommands(),
     rotateCommand(),
     ...handoverCommands(),

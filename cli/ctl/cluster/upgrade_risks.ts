@@ -30,6 +30,10 @@ export async function reviewUpgradeRisks(
       // A server without change sets has no risk check either.
       if (codeOf(error) !== "unimplemented") throw error;
     });
+  // The table of machine sets does not show what holds for the whole cluster.
+  for (const { text, count, isWarning } of plan?.preview?.actions ?? []) {
+    if (count === 0) writeOutput(`${isWarning ? "Warning: " : ""}${text}\n`);
+  }
   const all = plan?.preview?.risks ?? [];
   const requested = requestedDowngrades(all, options);
   const risks = all.filter((risk) => !requested.includes(risk));

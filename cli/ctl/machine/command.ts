@@ -34,9 +34,10 @@ function powerCommands(): CommandUnknownOpts[] {
   return [
     operation("reboot", "reboot a machine and wait until it is ready again", "15m")
       .option("--now", nowHelp)
+      .option("--power-cycle", "reboot through the firmware instead of kexec")
       .option(
         "--force",
-        "ignore pauses and maintenance windows, and reboot even if etcd would lose quorum",
+        "ignore pauses, maintenance windows and the disruption budget; skip the drain and the etcd quorum check",
       )
       .action(async (machine, options) =>
         (await import("./power.ts")).runMachineReboot(machine, options)
@@ -60,6 +61,27 @@ function powerCommands(): CommandUnknownOpts[] {
       .action(async (machine, service, options) =>
         (await import("./service.ts")).runServiceRestart(machine, service, options)
       ),
+  ];
+}
+
+function drainCommands(): CommandUnknownOpts[] {
+  const load = () => import("./drain.ts");
+  return [
+    onMachine("cordon", "schedule no new pods on the node of a machine")
+      .action(async (machine, options) =>
+        (await load()).runMachineCordon(machine, "cordon", options)
+      ),
+    onMachine("uncordon", "schedule pods on the node of a machine again, and end its drain")
+      .action(async (machine, options) =>
+        (await load()).runMachineCordon(machine, "uncordon", options)
+      ),
+    operation(
+      "drain",
+      "cordon the node of a machine and evict its pods, within the disruption budget",
+      "15m",
+    )
+      .option("--now", "ignore a cluster pause and maintenance windows")
+      .action(async (machine, options) => (await load()).runMachineDrain(machine, options)),
   ];
 }
 
@@ -103,6 +125,11 @@ function membershipCommands(): CommandUnknownOpts[] {
       .option(
         "--disk <name>",
         "wipe this disk of a machine that is in no cluster; repeatable",
+        collect,
+      )
+      .option(
+        "--data-disk <name>",
+        "also wipe this disk when the machine leaves its cluster; repeatable",
         collect,
       )
       .option(
@@ -181,6 +208,7 @@ export function machineCommand(): CommandUnknownOpts {
         (await import("./label.ts")).runMachineLabel(machine, labels, options)
       ),
     ...powerCommands(),
+    ...drainCommands(),
     ...lifecycleCommands(),
     ...membershipCommands(),
     ...identityCommands(),

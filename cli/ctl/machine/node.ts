@@ -28,6 +28,7 @@ interface LeaveOptions extends ConnectOptions {
   readonly with?: string;
   readonly cancel?: boolean;
   readonly disk?: readonly string[];
+  readonly dataDisk?: readonly string[];
   readonly yes?: boolean;
 }
 
@@ -68,14 +69,15 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
 
 /** Removes a machine from its cluster, or wipes disks of a machine that is in no cluster. */
 export async function runMachineWipe(word: string, options: LeaveOptions): Promise<void> {
-  const { yes = false, disk: disks = [] } = options;
+  const { yes = false, disk: disks = [], dataDisk = [] } = options;
   const untilMs = Date.now() + readWait("--timeout", options.timeout);
   await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
     const names = await readHostNames(state);
     const wipe = async (dryRun: boolean): Promise<string[]> =>
-      (await operations.wipe({ machine, disks: [...disks], dryRun })).effects.map(names.inText);
+      (await operations.wipe({ machine, disks: [...disks], dataDisks: [...dataDisk], dryRun }))
+        .effects.map(names.inText);
     if (!yes) {
       const effects = await wipe(true);
       if (!willAsk(options)) {

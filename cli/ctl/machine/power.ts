@@ -13,6 +13,7 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { readWait } from "../usage.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
+import { followRequests, isRebootOver } from "./drain.ts";
 
 interface PowerOptions extends ConnectOptions, ConfirmOptions {
   readonly force?: boolean;
@@ -20,6 +21,7 @@ interface PowerOptions extends ConnectOptions, ConfirmOptions {
 }
 
 interface RebootOptions extends PowerOptions {
+  readonly powerCycle?: boolean;
   readonly wait: boolean;
   readonly timeout: string;
 }
@@ -40,9 +42,15 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
     const tolerated = options.wait
       ? await checkHealth(on, []).then((health) => health?.failing ?? [], () => [])
       : [];
-    await operations.reboot({ machine: id, now, force });
-    console.log(`machine ${word} is rebooting`);
+    const powerCycle = options.powerCycle ?? false;
+    const { effects, isQueued } = await operations.reboot({ machine: id, now, force, powerCycle });
+    console.log(`machine ${word} is rebooting${isQueued ? `: ${effects.join("; ")}` : ""}`);
     if (!options.wait) return;
+    if (isQueued) {
+      await followRequests(on.state, [id], untilMs, isRebootOver);
+      if (await readBootId(machines, id) !== before) return console.log(`machine ${word} is back`);
+      throw new CodedError("aborted", `The reboot of machine "${word}" was withdrawn`);
+    }
     for (;;) {
       await systemClock.sleep(POLL_MS);
       const delay = await findDelay(on, machines, { bootId: before, tolerated });
@@ -80,7 +88,8 @@ function unlessInMaintenance(error: unknown): string {
   return "";
 }
 
-async function readBootId(machines: Machines, id: string): Promise<string> {
+/** Reads the kernel's boot ID through the server. */
+export async function readBootId(machines: Machines, id: string): Promise<string> {
   const parts = await Array.fromAsync(
     machines.read({ path: "/proc/sys/kernel/random/boot_id" }, to(id)),
   );

@@ -4,7 +4,8 @@
  * Decides when a cluster machine gets its configuration.
  *
  * A machine in maintenance mode gets its first configuration at once. A running machine needs a
- * rollout slot, and a dry run first determines whether the change reboots it.
+ * rollout slot, and a dry run first determines whether the change reboots it. If so, it also waits
+ * for the cluster's disruption budget and for its drain.
  *
  * A boot is identified by its WireGuard key. A machine that appears in maintenance mode in a later
  * boot was wiped outside this server. It is not configured again automatically, because its disk
@@ -26,6 +27,7 @@ import {
   SlotRequest,
   TrialStep,
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
@@ -36,7 +38,13 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { findChangeBlocker, findJoinBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
+import { findDisruptionWait } from "../../disruption/clearance.ts";
+import {
+  findChangeBlocker,
+  findJoinBlocker,
+  isLocked,
+  mayRequestSlot,
+} from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { Admission } from "../../verification/admission.ts";
@@ -63,7 +71,9 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly admission?: Admission;
   /** Set for a control plane in maintenance mode if no other control plane has etcd data. */
   readonly etcdLoss?: EtcdLoss | undefined;
-  /** Set if the change would reboot a control plane that etcd needs for its quorum. */
+  readonly disruption?: MachineDisruptionSpec | undefined;
+  readonly isPowerCycle?: boolean;
+  /** Set if the change would reboot a control plane that etcd needs, or must return its slot. */
   readonly quorumRisk?: Reason | undefined;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */
@@ -174,8 +184,6 @@ function planApplyCall(
   const { config, sha256, target, isRunning } = pending;
   const { current, boot } = facts;
   const applying = current?.spec.applyingSha256;
-  // A pending reboot is still needed after another configuration is applied.
-  const preRebootBootId = current?.spec.preRebootBootId === boot ? boot : "";
   if (
     applying !== sha256 || current?.spec.appliedInBoot !== boot ||
     isRunning && current.spec.gate === GateState.NONE
@@ -187,13 +195,16 @@ function planApplyCall(
       spec: {
         ...current?.spec ?? create(ClusterMachineConfigStatus.schema),
         ...newChange(facts, isRunning),
-        preRebootBootId,
+        ...beforeDryRun(facts, isRunning),
         applyingSha256: sha256,
       },
       retryAfterMs: 0,
       ...(isRunning ? { action: { kind: "try", target, config: config.spec.data } } : {}),
     };
   }
+  const preRebootBootId = current.spec.preRebootBootId === boot ? boot : "";
+  const preparation = isRunning && preRebootBootId !== "" && prepareReboot(machine, current, facts);
+  if (preparation) return preparation;
   const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
   if (
@@ -211,6 +222,34 @@ function planApplyCall(
   return applyPermanently(machine, facts, pending, spec);
 }
 
+/**
+ * A reboot that a sent configuration needs is still needed after the next one. One that only waited
+ * is forgotten, so that a revert ends the wait. A machine that is down already keeps its grant.
+ */
+function beforeDryRun({ current, boot, disruption }: ApplyFacts, isRunning: boolean) {
+  const { preRebootBootId, isRebootUnsent, disruptionTicket = "" } = current?.spec ?? {};
+  const isPending = preRebootBootId === boot && !isRebootUnsent;
+  return {
+    preRebootBootId: isPending ? boot : "",
+    isRebootUnsent: isRunning && !isPending,
+    disruptionTicket: findDisruptionWait(disruption, disruptionTicket) ? "" : disruptionTicket,
+  };
+}
+
+/** The steps before a call that reboots the machine; absent once it may be made. */
+function prepareReboot(
+  machine: Resource<typeof ClusterMachine>,
+  current: Status,
+  { disruption }: ApplyFacts,
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
+  const { disruptionTicket, isRebootUnsent } = current.spec;
+  const ticket = disruptionTicket || `config/${current.metadata.version}`;
+  const waiting = findDisruptionWait(disruption, ticket);
+  if (waiting) return { ...kept(machine, current, { disruptionTicket: ticket }), waiting };
+  if (!isRebootUnsent) return undefined;
+  return { ...kept(machine, current, { isRebootUnsent: false }), retryAfterMs: 0 };
+}
+
 /** The fields that start a change, and clear those of the previous one. */
 function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
   return {
@@ -219,6 +258,7 @@ function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
     returnedSlot: current?.spec.returnedSlot,
     slotRequest: SlotRequest.NONE,
     lastChange: undefined,
+    disruptionTicket: current?.spec.disruptionTicket ?? "",
   };
 }
 
@@ -374,6 +414,7 @@ function pause(
     ...kept(machine, current, {
       ...changes,
       preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
+      ...isLocked(slotState) && current.spec.isRebootUnsent && { disruptionTicket: "" },
       slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
     }),
     waiting,

@@ -88,7 +88,7 @@ Deno.test("planApply() records a configuration before it applies it", () => {
     deepStrictEqual(progressOf(plan.spec), {
       appliedInBoot: "boot-2",
       applyingSha256: SHA256,
-      ...(current === undefined ? {} : { gate: GateState.PENDING }),
+      ...(current === undefined ? {} : { gate: GateState.PENDING, isRebootUnsent: true }),
     });
   }
 });

@@ -36,6 +36,9 @@ import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { findYield } from "../../disruption/clearance.ts";
+import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -43,11 +46,7 @@ import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import type { ConfigDocument } from "../../../talos/config/documents.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { leaveCluster, type RemovalPorts } from "../../removal/leave_cluster.ts";
-import {
-  gatherRemovalFacts,
-  REMOVAL_INPUTS,
-  type RemovalSources,
-} from "../../removal/removal_facts.ts";
+import { gatherRemovalFacts, REMOVAL_INPUTS } from "../../removal/removal_facts.ts";
 import { planRemoval } from "../../removal/removal_plan.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { CONFIG_RISK_SOURCES, findConfigHold } from "../../risk/config/machine_facts.ts";
@@ -101,7 +100,6 @@ export interface ConfigStatusPorts extends ImagePorts {
   readonly talos: ConfigPort;
   readonly kubernetes:
     & RemovalPorts["kubernetes"]
-    & RemovalSources["kubernetes"]
     & HealthPorts["kubernetes"];
   readonly clock: Clock;
 }
@@ -133,6 +131,10 @@ const INPUTS = {
   risks: CONFIG_RISK_SOURCES,
   slotState: SLOT_STATE,
   admission: ADMISSION,
+  disruption: derived({ own: one(MachineDisruption) }, ({ own }) => own?.spec),
+  isPowerCycle: quiet(
+    derived({ settings: MACHINE_SETTINGS }, ({ settings }) => settings.rebootMode === "powercycle"),
+  ),
   awaitsUpgrade: derived(
     { upgrade: one(MachineUpgrade) },
     ({ upgrade }) => upgrade?.spec.slotRequest === SlotRequest.UNHEALTHY,
@@ -187,8 +189,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         machine,
         options.inputs,
         reader,
-        ports,
-        options,
+        ports.clock,
       ),
     }),
     plan: planClusterMachineConfigStatus,
@@ -213,9 +214,12 @@ export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts & GateFacts & ImportFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
-  return facts.removal === undefined
-    ? planImport(machine, facts) ?? planInstalled(machine, facts, planApply)
-    : planRemoval(machine, facts, facts.removal);
+  if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
+  const plan = planImport(machine, facts) ?? planInstalled(machine, facts, planApply);
+  // The node goes back into service when the change is complete, or is given up.
+  return plan.kind === "write" && plan.spec.disruptionTicket && plan.spec.gate !== GateState.PENDING
+    ? { ...plan, spec: { ...plan.spec, disruptionTicket: "" } }
+    : plan;
 }
 
 /**
@@ -239,7 +243,8 @@ async function checkHealth(
   const willReboot = isApplying && current.spec.preRebootBootId === boot &&
     !current.spec.trial;
   const quorumRisk = willReboot
-    ? await findQuorumRisk(machine, slotState, { talos, gate, reader, signal })
+    ? findYield(inputs.disruption, current.spec.disruptionTicket) ??
+      await findQuorumRisk(machine, slotState, { talos, gate, reader, signal })
     : undefined;
   if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
   // Every call that changes the machine is preceded by a write of its status.
@@ -381,7 +386,7 @@ async function apply(
   const reboots = needsExplicitReboot(facts.status?.spec.talosVersion ?? "") ||
     [previous.redactedCurrentMachineConfig, present ?? wanted]
       .some((before) => needsReboot(before, wanted, facts));
-  if (reboots) await talos.reboot(target, { signal });
+  if (reboots) await talos.reboot(target, { signal, isPowerCycle: facts.isPowerCycle === true });
 }
 
 /** Compares parsed documents, because Talos may format a configuration differently. */

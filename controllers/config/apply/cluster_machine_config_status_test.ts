@@ -7,6 +7,7 @@ import type { Controller } from "../../../cosi/controller.ts";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
 import { SlotRequest, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
@@ -36,6 +37,7 @@ import {
   configVerificationController,
   type VerificationPorts,
 } from "../../verification/config_verification.ts";
+import { disruptionControllers } from "../../disruption/testing.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const CONTROLLER = "config.ClusterMachineConfigStatusController";
@@ -103,7 +105,11 @@ function startFixture(...others: readonly Controller[]) {
     kubernetes,
     clock: systemClock,
   });
-  const harness = startHarness(controller, ...others);
+  const harness = startHarness(
+    controller,
+    ...disruptionControllers({ talos, kubernetes, clock: systemClock }),
+    ...others,
+  );
   return { calls, machine, harness };
 }
 
@@ -236,6 +242,7 @@ Deno.test("a setting that Talos does not reboot for, and its revert, each reboot
   const verification = configVerificationController(ports as unknown as VerificationPorts);
   const { calls, machine, harness } = startFixture(verification);
   await using _ = harness;
+  await harness.create(Cluster, "c", {});
   await harness.create(ClusterMaintenance, "c", { skippedProbes: ["container", "pull"] });
   const isApplied = (text: string) =>
     harness.eventually(

@@ -86,7 +86,8 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
   const elapsedMs = metadata.updated === undefined
     ? 0
     : facts.nowMs - Number(metadata.updated.seconds) * 1000;
-  const isRebooting = preRebootBootId === boot && !(isBooted(live) && elapsedMs > REBOOT_MS);
+  const isRebooting = preRebootBootId === boot && !status.spec.isRebootUnsent &&
+    !(isBooted(live) && elapsedMs > REBOOT_MS);
   if (live !== undefined && !isRebooting && verdict?.isPassed) return atRest;
   const isFailed = gate === GateState.LOST ||
     elapsedMs > (live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS);

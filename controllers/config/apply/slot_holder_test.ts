@@ -26,6 +26,7 @@ import {
   clusterMachineConfigStatusController,
   type ConfigStatusPorts,
 } from "./cluster_machine_config_status.ts";
+import { disruptionControllers } from "../../disruption/testing.ts";
 
 const CONTROLLER = "config.ClusterMachineConfigStatusController";
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONTROL_PLANE_ROLE]: "" };
@@ -45,7 +46,10 @@ async function startFixture(members: string, hasApiServer = true) {
     },
   };
   const ports = { talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock } as ConfigStatusPorts;
-  const harness = startHarness(clusterMachineConfigStatusController(ports));
+  const harness = startHarness(
+    clusterMachineConfigStatusController(ports),
+    ...disruptionControllers(ports),
+  );
   await harness.create(Cluster, "c", {});
   await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
   await harness.create(MachineSetSlots, "s", {});

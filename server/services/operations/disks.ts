@@ -67,7 +67,7 @@ function requireFree(operation: Operation): void {
   if (isMember(state, id)) {
     throw refusal(
       operation,
-      "disks are wiped only outside of clusters; wipe it without --disk first",
+      "--disk wipes disks only outside of clusters; wipe it without --disk first, or use --data-disk",
     );
   }
   const task = peekResource(state, MaintenanceTask, id);

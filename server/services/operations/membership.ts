@@ -25,6 +25,8 @@ import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
+import { requestDataWipe, withdrawRequest } from "./requests.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -112,7 +114,10 @@ export async function cancelReplacement(operation: Operation): Promise<string[]>
 }
 
 /** Wipes a cluster member by removing it from its cluster, the only way that is safe for etcd. */
-export async function wipeMember(operation: Operation): Promise<string[]> {
+export async function wipeMember(
+  operation: Operation,
+  dataDisks: readonly string[] = [],
+): Promise<string[]> {
   const node = getUnlocked(operation);
   const { labels } = node.metadata;
   if (LABEL_CONTROL_PLANE_ROLE in labels && listStaying(operation, node).length === 1) {
@@ -121,9 +126,15 @@ export async function wipeMember(operation: Operation): Promise<string[]> {
       `it is the only control plane of cluster "${operation.cluster}"; replace it instead`,
     );
   }
-  await writeFor(operation, "teardown", draftOf(MachineSetNode, node.metadata, node));
+  const draft = draftOf(MachineSetNode, node.metadata, node);
+  // No request to wipe disks may be stored for a removal that is refused, or be left from an earlier one.
+  await writeFor({ ...operation, dryRun: true }, "teardown", draft);
+  if (dataDisks.length === 0) await withdrawRequest(operation, DisruptionPurpose.REMOVAL);
+  const ofDisks = dataDisks.length === 0 ? [] : await requestDataWipe(operation, dataDisks);
+  await writeFor(operation, "teardown", draft);
   return [
     describeRemoval(operation, node),
+    ...ofDisks,
     ...describeHold(operation),
     ...(LABEL_FROM_CLASS in labels
       ? ["its machine set allocates another machine from its class"]

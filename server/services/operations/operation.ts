@@ -17,6 +17,8 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import type { MachineConnections } from "../../proxy/talos/connections.ts";
 import type { TalosProxy } from "../../proxy/talos/proxy.ts";
 import type { HealthPorts } from "../../../controllers/health/gate.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { TalosApi } from "../../../talos/api.ts";
 
 /** The parts of the server that operations use. */
 export interface OperationParts {
@@ -26,8 +28,8 @@ export interface OperationParts {
   readonly proxy: Pick<TalosProxy, "tell">;
   readonly connections: Pick<MachineConnections, "use">;
   /** The same object that the controllers use, because it is the key of the etcd mutex. */
-  readonly talos: SurveyPort & HealthPorts["talos"];
-  readonly kubernetes: HealthPorts["kubernetes"];
+  readonly talos: SurveyPort & HealthPorts["talos"] & Pick<TalosApi, "readDisks">;
+  readonly kubernetes: HealthPorts["kubernetes"] & Pick<KubernetesApi, "setUnschedulable">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 

@@ -12,7 +12,11 @@ import { sh } from "../../../base/shell.ts";
 import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
-import { ShutdownRequestSchema } from "../../../proto/gen/talos/machine_pb.ts";
+import {
+  RebootRequest_Mode,
+  RebootRequestSchema,
+  ShutdownRequestSchema,
+} from "../../../proto/gen/talos/machine_pb.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -23,16 +27,63 @@ import { type Operation, refusal } from "./operation.ts";
 import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
 import { isQuorum } from "../../../controllers/etcd/quorum.ts";
 import { whyApiWouldStop } from "./api_servers.ts";
+import { putRequest } from "./requests.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { isLimited } from "../../../resources/cluster/disruption_budget.ts";
+import {
+  type DisruptionPolicy,
+  readDisruptionPolicy,
+} from "../../../resources/cluster/disruption_policy.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
 
-/** Reboots a machine. */
-export async function reboot(operation: Operation, urgency: Urgency): Promise<string[]> {
-  const ofEtcd = await takeDown(operation, "Reboot", urgency, new Uint8Array());
-  return [
-    operation.cluster === undefined ? "it reboots" : "it reboots; it is not drained first",
-    ...ofEtcd,
-  ];
+/** Reboots a machine, or stores a request if it must wait for the disruption budget or a drain. */
+export async function reboot(
+  operation: Operation,
+  request: PowerRequest,
+): Promise<{ effects: string[]; isQueued: boolean }> {
+  const { state, id, cluster } = operation;
+  const { now, force, rolling } = request;
+  const policy = cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
+  const powerCycle = request.powerCycle || policy?.settings.rebootMode === "powercycle";
+  const verb = powerCycle ? "is power-cycled" : "reboots";
+  if (policy !== undefined && !force && (rolling || mustQueue(operation, policy))) {
+    if (rolling) requireConnected(operation);
+    const ofEtcd = rolling
+      ? []
+      : await takeDown({ ...operation, dryRun: true }, "Reboot", request, new Uint8Array());
+    await putRequest(operation, DisruptionPurpose.REBOOT, { now, powerCycle });
+    const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
+      "disruption budget and the health checks allow it";
+    return { effects: [effect, ...ofEtcd], isQueued: true };
+  }
+  const mode = RebootRequest_Mode[powerCycle ? "POWERCYCLE" : "DEFAULT"];
+  const message = toBinary(RebootRequestSchema, create(RebootRequestSchema, { mode }));
+  const ofEtcd = await takeDown(operation, "Reboot", request, message);
+  const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; it is not drained first`;
+  return { effects: [effect, ...ofEtcd], isQueued: false };
+}
+
+/** A machine that is not ready, or that a user has drained, counts against the budget already. */
+function mustQueue(
+  { state, id }: Operation,
+  { budget, drainMode, hasChecks }: DisruptionPolicy,
+): boolean {
+  const { purpose, isDrained } = peekResource(state, MachineDisruption, id)?.spec ?? {};
+  const isDown = !peekResource(state, ClusterMachineStatus, id)?.spec.ready ||
+    purpose === DisruptionPurpose.DRAIN && isDrained;
+  return !isDown && (isLimited(budget) || hasChecks || drainMode === "strict");
+}
+
+function requireConnected(operation: Operation): void {
+  const machine = peekResource(operation.state, Machine, operation.id);
+  if (machine?.spec.connected) return;
+  const [code, why] = machine === undefined
+    ? ["notFound", "has not joined"] as const
+    : ["unavailable", "is not connected"] as const;
+  throw new CodedError(code, refusal(operation, `it ${why}`).message);
 }
 
 /** Drains and shuts down a machine. */
@@ -80,13 +131,7 @@ async function takeDown(
   const { state, talos, clock, id, cluster = "", dryRun } = operation;
   const anyway = (flag: string) =>
     `"${sh`batuta ctl machine ${method.toLowerCase()} ${id} ${flag}`}" overrides this check`;
-  const machine = peekResource(state, Machine, id);
-  if (!machine?.spec.connected) {
-    const [code, why] = machine === undefined
-      ? ["notFound", "has not joined"] as const
-      : ["unavailable", "is not connected"] as const;
-    throw new CodedError(code, refusal(operation, `it ${why}`).message);
-  }
+  requireConnected(operation);
   const hold = findMachineHold(
     peekResource(state, ClusterMaintenance, cluster)?.spec,
     id,

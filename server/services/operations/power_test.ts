@@ -50,6 +50,7 @@ function createPorts(
     connections: { use: () => Promise.reject(new Error("No connection is expected")) },
     talos: {
       ...HEALTHY_TALOS,
+      readDisks: () => Promise.resolve([]),
       etcdMembers: () => Promise.resolve(NUMBERS.map((id) => ({ ...member, id: BigInt(id) }))),
       etcdStatus: ({ machineId }) =>
         Promise.resolve({
@@ -61,6 +62,7 @@ function createPorts(
     },
     kubernetes: {
       ...HEALTHY_KUBERNETES,
+      setUnschedulable: () => Promise.resolve(),
       health: ({ endpoints }) => {
         onProbe?.();
         return Promise.resolve({

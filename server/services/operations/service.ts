@@ -26,13 +26,14 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 import { findNodes } from "../../proxy/talos/nodes.ts";
-import type { Operation, OperationParts } from "./operation.ts";
+import { type Operation, type OperationParts, refusal } from "./operation.ts";
 import { wipeDisks } from "./disks.ts";
 import { checkHealth } from "./health.ts";
 import { followTask, startTask } from "./lifecycle.ts";
 import { cancelReplacement, replace, setLocked, wipeMember } from "./membership.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
 import { release } from "./release.ts";
+import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 
 interface Request {
   readonly machine: string;
@@ -105,7 +106,17 @@ export function createOperationService(parts: OperationParts): Service {
       const request = { machine: readId("machine", machine), dryRun: true };
       return checkHealth(begin(parts, call, "check", request), healthGate, tolerated);
     },
-    reboot: serve<PowerRequest>("reboot", reboot),
+    reboot: (request, call) => {
+      const machine = readId("machine", request.machine);
+      return reboot(begin(parts, call, "reboot", { ...request, machine }), request);
+    },
+    cancelReboot: write("cancel the reboot of", cancelReboot),
+    cordon: serve("cordon", cordon),
+    uncordon: serve("uncordon", uncordon),
+    drain: async (request, call) => ({
+      ...await write("drain", (operation) => drain(operation, request.now))(request, call),
+      isQueued: true,
+    }),
     shutdown: serve<PowerRequest>("shut down", shutDown),
     powerOn: write("power on", powerOn),
     lock: write("lock", (operation) => setLocked(operation, true)),
@@ -117,10 +128,17 @@ export function createOperationService(parts: OperationParts): Service {
     cancelReplacement: write("keep", cancelReplacement),
     wipe: serve(
       "wipe",
-      (operation, { disks }) =>
-        operation.cluster === undefined || disks.length > 0
+      (operation, { disks, dataDisks }) => {
+        if (dataDisks.length > 0 && (operation.cluster === undefined || disks.length > 0)) {
+          throw refusal(
+            operation,
+            "--data-disk is for a machine in a cluster, and --disk for any other",
+          );
+        }
+        return operation.cluster === undefined || disks.length > 0
           ? wipeDisks(operation, disks)
-          : withClusterMutex(operation, () => wipeMember(operation)),
+          : withClusterMutex(operation, () => wipeMember(operation, dataDisks));
+      },
     ),
     release: write("release", (operation, { loseEtcd }) => release(operation, loseEtcd)),
   });

@@ -28,8 +28,8 @@ async function startOperationService() {
   const ports = {
     proxy: { tell: never },
     connections: { use: never },
-    talos: { etcdStatus: never, etcdMembers: never, readComponents: never },
-    kubernetes: { health: never, readNodeEvidence: never },
+    talos: { etcdStatus: never, etcdMembers: never, readComponents: never, readDisks: never },
+    kubernetes: { health: never, readNodeEvidence: never, setUnschedulable: never },
     clock: systemClock,
   };
   const gated = startAuthTestServer({

@@ -36,6 +36,8 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import type { FilteredView } from "../filtered_view.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** A change that passed validation. */
 export interface AcceptedChange {
@@ -54,6 +56,8 @@ export interface PreviewContext {
   readonly nowMs: number;
   /** The time for generating configurations, if it differs from that of an interactive preview. */
   readonly generatingMs?: number;
+  /** Finds the storage operators of a cluster. */
+  readonly kubernetes?: Pick<KubernetesApi, "list"> | undefined;
   /** Yields to the event loop. Throws if the call was cancelled or has timed out. */
   pause(): Promise<void>;
 }
@@ -64,6 +68,13 @@ export interface Effect {
   readonly text: string;
   readonly weight?: Weight;
   readonly machines?: readonly string[];
+  /** Set if the machines, all of one set, are taken down: why, and how many of them at once. */
+  readonly disruption?: {
+    readonly purpose: DisruptionPurpose;
+    readonly atOnce: number;
+    readonly limit: number;
+    readonly isControlPlane: boolean;
+  };
 }
 
 /** A machine of a cluster. */

@@ -27,6 +27,8 @@ import { predictVerification } from "./verification.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictDisruptions } from "./disruptions.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -74,6 +76,7 @@ export async function forecast(
     ...predictVerification(context, answered),
     ...differences.flatMap((each) => warningsOf(context, each)),
   ];
+  all.push(...await predictDisruptions(context, all));
   const predicted = [
     ...new Map(all.map((effect) => [`${effect.ref.id} ${effect.text}`, effect])).values(),
   ]
@@ -150,6 +153,7 @@ async function predictConfigEffects(
       weight,
       words,
       hasCanary,
+      purpose: weight === Weight.REBOOTS ? DisruptionPurpose.CONFIG : undefined,
       limitOf: (set) => limitOf(set, true),
     });
   return [

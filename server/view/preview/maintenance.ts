@@ -36,6 +36,7 @@ import {
   stayingIn,
 } from "./context.ts";
 import { predictRollout, whyHeld } from "./rollout.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** Predicts the effects of upgrades, etcd restores, CA rotations and unlocks. */
 export async function predictMaintenanceEffects(context: PreviewContext): Promise<Effect[]> {
@@ -97,7 +98,11 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
   }
   const noteOn = (field: "talosVersion" | "kubernetesVersion"): string =>
     isLowerVersion(to[field], from[field]) ? ` (a downgrade from ${from[field]})` : "";
-  const upgrade = { weight: Weight.REBOOTS, limitOf: upgradeLimitOf };
+  const upgrade = {
+    weight: Weight.REBOOTS,
+    limitOf: upgradeLimitOf,
+    purpose: DisruptionPurpose.UPGRADE,
+  };
   return [
     ...await predictRollout(context, by.version, {
       ...upgrade,

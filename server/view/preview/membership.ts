@@ -62,6 +62,8 @@ import {
 } from "./context.ts";
 import { faultTolerance } from "../../../controllers/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { disruptionOf } from "./disruptions.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -268,13 +270,23 @@ function departures(
   const lent = machines.filter((each) => LABEL_STATIC_MACHINE in labelsOf(each));
   const blocker = isGone ? "" : whyNoDeparture(context, set, ordered);
   const weight = Weight.DATA_LOSS;
+  const { after } = context;
+  const isClusterGone =
+    after.peek(refOf(Cluster, cluster?.metadata.id ?? ""))?.metadata.phase !== "running";
+  const disruption = disruptionOf(
+    after,
+    set,
+    DisruptionPurpose.REMOVAL,
+    isGone ? Infinity : leaveLimit(set),
+  );
   return [
     {
       machines,
       weight,
+      ...!isClusterGone && { disruption },
       text: isGone
         ? `Wipes ${counted(machines)} of ${id}.`
-        : `Drains and wipes ${counted(machines)} of ${id}${paceOf(leaveLimit(set), machines)}.`,
+        : `Drains and wipes ${counted(machines)} of ${id}${paceOf(disruption.atOnce, machines)}.`,
     },
     { machines: provided, weight, text: `The provider destroys ${counted(provided)}.` },
     { machines: lent, weight, text: `The provider wipes all disks of ${counted(lent)}.` },

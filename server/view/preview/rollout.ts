@@ -22,6 +22,8 @@ import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../reso
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
+import { disruptionOf } from "./disruptions.ts";
+import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** The action that a rollout performs on members. */
 export interface RolloutAction {
@@ -29,6 +31,8 @@ export interface RolloutAction {
   readonly words: (machines: string) => string;
   readonly weight: Weight;
   readonly limitOf?: (set: Resource<typeof MachineSet>) => number;
+  /** Set if the action takes the machines down. */
+  readonly purpose?: DisruptionPurpose | undefined;
   /** Whether one machine of the set is changed before all the others. */
   readonly hasCanary?: (set: Resource<typeof MachineSet>) => boolean;
 }
@@ -50,7 +54,7 @@ export function whyHeld(
 export async function predictRollout(
   context: PreviewContext,
   members: readonly Member[],
-  { words, weight, limitOf, hasCanary }: RolloutAction,
+  { words, weight, limitOf, hasCanary, purpose }: RolloutAction,
 ): Promise<Effect[]> {
   const { after, nowMs } = context;
   const ordered = members.toSorted((a, b) =>
@@ -67,14 +71,17 @@ export async function predictRollout(
     if (set === undefined) continue;
     const ref = refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? "");
     const machines = own.map(({ metadata }) => metadata.id);
-    const pace = hasCanary?.(set) && own.length > 1
+    const disruption = purpose && limitOf && disruptionOf(after, set, purpose, limitOf(set));
+    const limit = disruption ? disruption.atOnce : limitOf?.(set);
+    const pace = hasCanary?.(set) && own.length > 1 && limit === Infinity
       ? ", one first and then the others at once"
-      : limitOf && paceOf(limitOf(set), own);
+      : limit && paceOf(limit, own);
     predicted.push({
       ref,
       weight,
       machines,
-      text: `${words(`${counted(own)} of ${name}`)}${pace ?? ""}.`,
+      text: `${words(`${counted(own)} of ${name}`)}${pace || ""}.`,
+      ...disruption ? { disruption } : {},
     });
     const reasons: (string | undefined)[] = [];
     for (const member of own) {

@@ -24,9 +24,11 @@ import { traceConfig } from "./machine_config.ts";
 import { findOwnerWarnings } from "./owners.ts";
 import { replyOf } from "./reply.ts";
 import { requesterOf, tryChanges } from "./trial.ts";
+import type { PreviewContext } from "./context.ts";
 
 export interface PreviewOptions extends DryRunOptions, ConfigSources {
   readonly talos: Pick<TalosApi, "tryConfiguration">;
+  readonly kubernetes?: PreviewContext["kubernetes"];
 }
 
 /** The limit of concurrent previews per identity, because each holds an overlay in memory. */
@@ -34,7 +36,7 @@ const MAX_AT_ONCE = 8;
 
 /** Creates the gRPC preview service. */
 export function createPreviewService(options: PreviewOptions): Service {
-  const { authorizer, state, talos } = options;
+  const { authorizer, state, talos, kubernetes } = options;
   const configs = createConfigs(options);
   const running = new Set<CallContext>();
   const bounded = async <T>(call: CallContext, work: () => Promise<T>): Promise<T> => {
@@ -55,7 +57,10 @@ export function createPreviewService(options: PreviewOptions): Service {
     preview: ({ changes }, call) =>
       bounded(call, async () => {
         const trial = await tryChanges(options, changes, requesterOf(call));
-        const reply = replyOf(trial, await forecast(trial.context, configs, talos));
+        const reply = replyOf(
+          trial,
+          await forecast({ ...trial.context, kubernetes }, configs, talos),
+        );
         for (
           const { ref, text } of findOwnerWarnings(state, trial.context.filteredView, trial.steps)
         ) {

@@ -44,6 +44,7 @@ import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { EMPTY_NODES, endpointOf, kubernetesEvidence } from "../evidence_ports.ts";
 import type { Site, SitePort } from "./site.ts";
 import { NO_BACKUPS } from "../../../controllers/backup/testing.ts";
+import { disruptionControllers } from "../../../controllers/disruption/testing.ts";
 
 const LOST = new CodedError("unavailable", "No answer");
 
@@ -140,6 +141,7 @@ function controllersOf(
     clusterMachineController(ports),
     clusterMachineConfigStatusController(ports),
     machineSetSlotsController(ports),
+    ...disruptionControllers(ports),
     clusterBootstrapStatusController({ ...ports, ...NO_BACKUPS }),
     clusterMachineIdentityController(),
     clusterMachineStatusController(ports),

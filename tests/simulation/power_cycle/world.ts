@@ -47,6 +47,7 @@ import { Chance } from "../chance.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { Machine } from "./machine.ts";
 import { Nodes } from "./ports.ts";
+import { disruptionControllers } from "../../../controllers/disruption/testing.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";
@@ -167,6 +168,7 @@ export class World {
         configVerificationController(ports),
         clusterCanariesController(ports),
         machineSetSlotsController(ports),
+        ...disruptionControllers(ports),
         clusterMachineConfigStatusController(ports),
         clusterMachineStatusController(ports),
         machineUpgradeController(ports),

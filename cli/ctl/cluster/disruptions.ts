@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl cluster disruptions`: shows or sets how a cluster's machines are taken down. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
+import { oneLine } from "../../../base/words.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import {
+  draftOf,
+  findResource,
+  findResources,
+  replaceResource,
+  selectionOf,
+} from "../../../cosi/typed.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
+import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { writeOutput } from "../../output_write.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { readHostNames } from "../machine/name.ts";
+import { applyChange, warnOfOwners } from "../plan/change_set.ts";
+import { getCluster } from "./list.ts";
+
+/** The setting of each option, and whether the case of its value matters. */
+const OPTIONS = [
+  ["maxUnavailable", SETTINGS.maxUnavailable, false],
+  ["failureDomain", SETTINGS.failureDomain, true],
+  ["healthChecks", SETTINGS.healthChecks, true],
+  ["drain", SETTINGS.drain, false],
+  ["drainPodSelector", SETTINGS.drainPodSelector, true],
+  ["drainTimeout", SETTINGS.drainTimeoutMs, false],
+  ["rebootMode", SETTINGS.rebootMode, false],
+] as const;
+
+type Options = ConnectOptions & { readonly [N in (typeof OPTIONS)[number][0]]?: string };
+
+/** Stores the settings that are given, which the server validates, and prints all of them. */
+export async function runClusterDisruptions(name: string, options: Options): Promise<void> {
+  await withState(options, async (state, channel) => {
+    const id = await getCluster(state, name);
+    await retryOnConflict(async () => {
+      const cluster = await readCluster(state, id);
+      const annotations = { ...cluster.metadata.annotations };
+      for (const [option, { key }, keepsCase] of OPTIONS) {
+        const text = options[option]?.trim();
+        if (text?.toLowerCase() === "default") delete annotations[key];
+        else if (text !== undefined) annotations[key] = keepsCase ? text : text.toLowerCase();
+      }
+      if (sameRecord(annotations, cluster.metadata.annotations)) return;
+      const content = { spec: cluster.spec, annotations };
+      await warnOfOwners(channel, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
+      await replaceResource(state, Cluster, cluster, content);
+    });
+    writeOutput((await describe(state, id)).map((line) => `${line}\n`).join(""));
+  });
+}
+
+async function readCluster(state: State, id: string): Promise<Resource<typeof Cluster>> {
+  const cluster = await findResource(state, Cluster, id);
+  if (cluster === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
+  return cluster;
+}
+
+async function describe(state: State, id: string): Promise<string[]> {
+  const { metadata } = await readCluster(state, id);
+  const settings = settingsOf(metadata);
+  const policy = await findResource(state, RiskPolicy, RISK_POLICY_ID);
+  const jobs = await findResources(
+    state,
+    KubernetesHealthCheck,
+    selectionOf({ [LABEL_CLUSTER]: id }),
+  );
+  const { grants = [], waits = [] } = (await findResource(state, ClusterDisruptions, id))?.spec ??
+    {};
+  const names = await readHostNames(state);
+  const { maxUnavailable, isDefault, failureDomain } = disruptionBudgetOf(
+    settings,
+    policy,
+    jobs.length > 0,
+  );
+  const budget = maxUnavailable === Infinity
+    ? "as many as the machine sets allow"
+    : `${maxUnavailable}${isDefault ? ", unless a machine set allows more" : ""}`;
+  const checks = [settings.healthChecks, ...jobs.map((job) => `Job ${job.metadata.id}`)];
+  const rows: readonly (readonly [string, string | undefined])[] = [
+    ["Max unavailable", budget],
+    ["Failure domain", failureDomain],
+    ["Health checks", checks.filter(Boolean).join(", ") || "none"],
+    ["Drain", drainModeOf(settings, policy)],
+    ["Pod selector", settings.drainPodSelector],
+    [
+      "Drain timeout",
+      metadata.annotations[SETTINGS.drainTimeoutMs.key] ?? SETTINGS.drainTimeoutMs.fallback,
+    ],
+    ["Reboot mode", settings.rebootMode ?? "default"],
+    ...grants.map(({ machine, purpose }) =>
+      ["Down", names.inText(`${machine}: ${DisruptionPurpose[purpose]?.toLowerCase()}`)] as const
+    ),
+    ...waits.map(({ machine, reason }) =>
+      ["Waiting", names.inText(`${machine}: ${reason}`)] as const
+    ),
+  ];
+  return rows.flatMap(([label, value]) => value ? `${label}:`.padEnd(17) + oneLine(value) : []);
+}

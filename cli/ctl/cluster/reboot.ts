@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl cluster reboot`: a rolling reboot, which the server carries out. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { listedNames, oneLine } from "../../../base/words.ts";
+import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { createClient } from "../../../rpc/client.ts";
+import { confirm, type ConfirmOptions } from "../confirm.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { followRequests, isRebootOver } from "../machine/drain.ts";
+import { readHostNames } from "../machine/name.ts";
+import { readBootId } from "../machine/power.ts";
+import { readWait } from "../usage.ts";
+import { getCluster } from "./list.ts";
+
+interface RebootOptions extends ConnectOptions, ConfirmOptions {
+  readonly set?: string;
+  readonly powerCycle?: boolean;
+  readonly now?: boolean;
+  readonly cancel?: boolean;
+  readonly wait: boolean;
+  readonly timeout: string;
+}
+
+/** Requests a reboot of every machine that is not locked, and follows the reboots. */
+export async function runClusterReboot(name: string, options: RebootOptions): Promise<void> {
+  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const { powerCycle = false, now = false } = options;
+  await withState(options, async (state, channel) => {
+    const cluster = await getCluster(state, name);
+    const operations = createClient(MachineOperationService, channel);
+    const sets = [options.set?.trim(), `${cluster}-${options.set?.trim()}`];
+    const nodes =
+      (await findResources(state, MachineSetNode, selectionOf({ [LABEL_CLUSTER]: cluster })))
+        .map(({ metadata }) => metadata).filter(({ phase, labels }) =>
+          phase === "running" &&
+          (options.set === undefined || sets.includes(labels[LABEL_MACHINE_SET]))
+        );
+    if (options.cancel) {
+      let count = 0;
+      for (const { id } of nodes) {
+        count += (await operations.cancelReboot({ machine: id })).effects.length;
+      }
+      return console.log(`reboots withdrawn in cluster ${cluster}: ${count}`);
+    }
+    const ids = nodes.filter(({ annotations }) => !(ANNOTATION_MACHINE_LOCKED in annotations))
+      .map(({ id }) => id);
+    if (ids.length === 0) {
+      const where = options.set === undefined ? "" : ` in a machine set "${options.set}"`;
+      throw new CodedError(
+        "notFound",
+        `Cannot reboot cluster "${cluster}": it has no unlocked machine${where}`,
+      );
+    }
+    const names = await readHostNames(state);
+    const listed = (some: readonly string[]) => oneLine(names.inText(listedNames(some)));
+    const machines = createClient(MachineService, channel);
+    const request = { rolling: true, powerCycle, now };
+    // Nothing is requested unless every machine can be rebooted.
+    const boots = new Map<string, string>();
+    for (const machine of ids) {
+      if (!(await operations.reboot({ ...request, machine, dryRun: true })).isQueued) {
+        throw new CodedError(
+          "unimplemented",
+          "Cannot do a rolling reboot: the server is too old; upgrade it",
+        );
+      }
+      if (options.wait) boots.set(machine, await readBootId(machines, machine));
+    }
+    confirm({
+      effects: [`Drains and reboots ${listed(ids)}, within the disruption budget.`],
+      question: `Reboot cluster ${cluster}?`,
+    }, options);
+    for (const machine of ids) await operations.reboot({ ...request, machine });
+    console.log(`rebooting in turn: ${listed(ids)}`);
+    const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
+    if (locked.length > 0) console.log(`locked, and not rebooted: ${listed(locked)}`);
+    if (!options.wait) return;
+    await followRequests(state, ids, untilMs, isRebootOver);
+    for (const [id, boot] of boots) {
+      if (await readBootId(machines, id) !== boot) continue;
+      throw new CodedError("aborted", `The reboot of ${listed([id])} was withdrawn`);
+    }
+    console.log(`cluster ${cluster} is rebooted`);
+  });
+}

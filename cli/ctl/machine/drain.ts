@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl machine cordon`, `uncordon` and `drain`, and the wait for a stored request. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
+import { oneLine } from "../../../base/words.ts";
+import type { SpecOf } from "../../../cosi/resource.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { findResource } from "../../../cosi/typed.ts";
+import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { systemClock } from "../../../base/clock.ts";
+import type { ConnectOptions } from "../connect.ts";
+import { acrossRestarts } from "../live_view.ts";
+import { readWait } from "../usage.ts";
+import { readHostNames } from "./name.ts";
+import { withMachine } from "./operations.ts";
+
+const POLL_MS = 1_000;
+
+/** Cordons or uncordons a machine's node. */
+export async function runMachineCordon(
+  word: string,
+  method: "cordon" | "uncordon",
+  options: ConnectOptions,
+): Promise<void> {
+  await withMachine(word, options, async ({ operations, machine }) => {
+    const { effects } = await operations[method]({ machine });
+    console.log(`machine ${word} is ${method}ed: ${oneLine(effects.join("; "))}`);
+  });
+}
+
+/** Drains a machine's node, and waits until its pods are gone. */
+export async function runMachineDrain(
+  word: string,
+  options: ConnectOptions & {
+    readonly now?: boolean;
+    readonly wait: boolean;
+    readonly timeout: string;
+  },
+): Promise<void> {
+  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  await withMachine(word, options, async ({ state, operations, machine }) => {
+    const { effects } = await operations.drain({ machine, now: options.now ?? false });
+    console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
+    if (!options.wait) return;
+    await followRequests(state, [machine], untilMs, (request, disruption) => {
+      if (request === undefined) {
+        throw new CodedError("aborted", `The drain of machine "${word}" was withdrawn`);
+      }
+      return disruption?.step === Step.READY && disruption.isDrained &&
+        disruption.tickets.includes(request.ticket);
+    });
+    console.log(`machine ${word} is drained`);
+  });
+}
+
+type IsDone = (
+  request: SpecOf<typeof DisruptionRequest> | undefined,
+  disruption: SpecOf<typeof MachineDisruption> | undefined,
+) => boolean;
+
+/** A reboot is over when the server has deleted its request and uncordoned the node. */
+export const isRebootOver: IsDone = (request, disruption) =>
+  request === undefined && disruption?.reboot === undefined;
+
+/** Waits until the requests of some machines are done, and prints each new reason to wait once. */
+export async function followRequests(
+  connection: State,
+  machines: readonly string[],
+  untilMs: number,
+  isDone: IsDone,
+): Promise<void> {
+  const state = acrossRestarts(connection, untilMs);
+  const names = await readHostNames(state);
+  const open = new Set(machines);
+  const printed = new Set<string>();
+  for (;;) {
+    for (const id of open) {
+      const request = await findResource(state, DisruptionRequest, id);
+      const disruption = (await findResource(state, MachineDisruption, id))?.spec;
+      if (isDone(request?.metadata.phase === "running" ? request.spec : undefined, disruption)) {
+        open.delete(id);
+      } else if (disruption?.reason) {
+        const line = disruption.step === Step.QUEUED
+          ? disruption.reason
+          : `${id}: ${disruption.reason}`;
+        if (!printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
+        printed.add(line);
+      }
+    }
+    const [first] = open;
+    if (first === undefined) return;
+    if (Date.now() >= untilMs) {
+      throw new CodedError(
+        "deadlineExceeded",
+        `The timeout has expired, and the server continues; see "${sh`batuta ctl explain machine ${first}`}"`,
+      );
+    }
+    await systemClock.sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides which machines of a cluster may be down now.
+ *
+ * A grant is stored before the node is cordoned, and ends after the uncordon. Machines that are down
+ * for any other reason count against the budget too. A machine that is broken itself waits neither
+ * for those nor for the health checks, because its operation may be the fix.
+ *
+ * Locks are taken in one order: rollout slot, grant, etcd mutex. A machine that waits here returns its
+ * slot when another needs it first, and the quorum checks do not wait for it.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Reason } from "../../base/reason.ts";
+import { instantMs } from "../../cosi/resource.ts";
+import {
+  type ClusterDisruptionsSpec,
+  ClusterDisruptionsSpecSchema,
+  type DisruptionGrant,
+  DisruptionGrantSchema,
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../proto/gen/batuta/disruption_pb.ts";
+import { DisruptionReason } from "../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
+import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
+
+/** A machine that has a MachineDisruption. */
+export interface Claim {
+  readonly machine: string;
+  readonly disruption: string;
+  readonly purpose: Purpose;
+  readonly step: Step;
+  /** When the step began. */
+  readonly sinceMs: number;
+  readonly isBroken: boolean;
+  readonly hasStarted: boolean;
+  readonly isControlPlane: boolean;
+  /** How many machines may be down, this one included. */
+  readonly limit: number;
+  /** A pause or a closed maintenance window. */
+  readonly hold?: Reason | undefined;
+  /** The Jobs may fail because of the version that this rollback removes. */
+  readonly skipsJobs?: boolean;
+  /** What waits for a rollout slot of the machine's set: the fix of a machine, or any patch. */
+  readonly slotWantedBy?: "fix" | "patch" | undefined;
+}
+
+/** The last run of a KubernetesHealthCheck. */
+export interface JobResult {
+  readonly name: string;
+  readonly round: string | undefined;
+  readonly isPassed: boolean;
+  /** Why it has failed; empty until then. */
+  readonly failure: string;
+}
+
+/** The inputs of the decision. */
+export interface BudgetFacts {
+  readonly current: ClusterDisruptionsSpec | undefined;
+  readonly claims: readonly Claim[];
+  /** The machines that were ready once and are not now. */
+  readonly down: readonly string[];
+  /** The machines that are down, and locked or removed. The user continues without them. */
+  readonly excused: readonly string[];
+  /** The failure domain of each machine that has one; absent if the cluster has no such label. */
+  readonly domains?: ReadonlyMap<string, string> | undefined;
+  /** A machine's stored status may be outdated, because this server has not tried to reach it. */
+  readonly hasUnobserved: boolean;
+  readonly jobs: readonly JobResult[];
+  /** The checks on Kubernetes objects; absent if there are none. `due`: they have not run now. */
+  readonly objectChecks?: "due" | "passed" | { readonly failure: string } | undefined;
+  readonly nowMs: number;
+}
+
+/** The new grants, and whether a machine waits only for the health checks. */
+export interface BudgetDecision {
+  readonly spec: ClusterDisruptionsSpec;
+  readonly needsChecks: boolean;
+}
+
+/** An uncordon that fails for this long no longer holds the grant, in ms. */
+const UNCORDON_MS = 2 * 60_000;
+/** A broken worker waits at most this long for another machine to come back, in ms. */
+const TURN_MS = 10 * 60_000;
+/** A machine waits at least this long before it returns its rollout slot, in ms. */
+const YIELD_MS = 30_000;
+/** For this long after its return or a failed check, a machine may be what the checks fail on, in ms. */
+const SUSPECT_MS = 60 * 60_000;
+
+/** Ends the grants of machines that are back, and makes the new ones that the budget allows. */
+export function decideGrants(facts: BudgetFacts): BudgetDecision {
+  const { current, nowMs } = facts;
+  const claims = new Map(facts.claims.map((claim) => [claim.machine, claim]));
+  const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (grant) => {
+    const claim = claims.get(grant.machine);
+    const isHeld = claim?.disruption === grant.disruption &&
+      (claim.step !== Step.UNCORDON || nowMs - claim.sinceMs < UNCORDON_MS);
+    return isHeld ? "kept" : "ended";
+  });
+  const grants = new Map(kept.map((grant) => [grant.machine, {
+    ...grant,
+    purpose: claims.get(grant.machine)?.purpose ?? grant.purpose,
+  }]));
+  // A result that is older than the return of a machine says nothing about that machine.
+  const round = ended.length === 0 && current?.checkRound || String(nowMs);
+  const suspect = ended.at(-1)?.machine ??
+    (nowMs < instantMs(current?.lastMachineUntil) ? current?.lastMachine : undefined);
+
+  const waits: { claim: Claim; reason: Reason }[] = [];
+  const checked: (Reason | undefined)[] = [];
+  let runsJobs = false;
+  for (const claim of facts.claims.filter(({ step }) => step < Step.READY).sort(byTurn)) {
+    const isGranted = grants.has(claim.machine);
+    let reason = whyOverBudget(claim, { ...facts, grants, claimOf: claims });
+    if (reason === undefined && !isGranted && needsChecks(claim, facts)) {
+      const ofObjects = whyObjectsFail(claim, facts);
+      runsJobs ||= ofObjects === undefined && !claim.skipsJobs;
+      reason = ofObjects ?? whyJobsFail(claim, round, facts);
+      checked.push(reason);
+      const isFix = claim.purpose === Purpose.CONFIG || claim.purpose === Purpose.UPGRADE;
+      if (isFix && claim.machine === suspect && reason?.severity === "blocked") reason = undefined;
+    }
+    if (reason !== undefined) waits.push({ claim, reason });
+    else if (!isGranted) grants.set(claim.machine, grantFor(claim, nowMs));
+  }
+
+  const isExhausted = waits.some(({ reason }) =>
+    reason.code === DisruptionReason.DisruptionBudgetExhausted.code
+  );
+  const spec = create(ClusterDisruptionsSpecSchema, {
+    grants: [...grants.values()],
+    waits: waits.map(({ claim, reason }) => ({
+      machine: claim.machine,
+      reason: reason.message,
+      reasonCode: reason.code,
+      mustYield: mustYield(claim, reason, nowMs),
+    })),
+    unavailable: isExhausted ? facts.down.filter((machine) => !grants.has(machine)) : [],
+    ...runsJobs && facts.jobs.length > 0 && grants.size === kept.length && { checkRound: round },
+    ...rememberSuspect(suspect, ended.length > 0, checked, facts),
+  });
+  return { spec, needsChecks: checked.length > 0 };
+}
+
+function byTurn(a: Claim, b: Claim): number {
+  return Number(b.hasStarted) - Number(a.hasStarted) || Number(b.isBroken) - Number(a.isBroken) ||
+    a.sinceMs - b.sinceMs;
+}
+
+function grantFor({ machine, disruption, purpose, isBroken }: Claim, nowMs: number) {
+  const since = timestampFromMs(nowMs);
+  return create(DisruptionGrantSchema, {
+    machine,
+    disruption,
+    purpose,
+    since,
+    wasBroken: isBroken,
+  });
+}
+
+function hasChecks({ jobs, objectChecks }: BudgetFacts): boolean {
+  return jobs.length > 0 || objectChecks !== undefined;
+}
+
+function needsChecks({ isBroken, hasStarted }: Claim, facts: BudgetFacts): boolean {
+  return !isBroken && !hasStarted && hasChecks(facts);
+}
+
+/** Whether anything but the machine's own set can make it wait. */
+export function isGoverned({ limit }: Pick<Claim, "limit">, facts: BudgetFacts): boolean {
+  return limit !== Infinity || facts.domains !== undefined || hasChecks(facts);
+}
+
+interface Ledger extends BudgetFacts {
+  readonly grants: ReadonlyMap<string, DisruptionGrant>;
+  readonly claimOf: ReadonlyMap<string, Claim>;
+}
+
+function whyOverBudget(claim: Claim, ledger: Ledger): Reason | undefined {
+  const { grants, claimOf, down, excused } = ledger;
+  const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
+  const isLimited = isGoverned(claim, ledger);
+  if (claim.hasStarted || !isLimited && !claim.isControlPlane) return undefined;
+  const isOther = (machine: string) => machine !== claim.machine && !excused.includes(machine);
+  const others = [...grants.values()].filter(({ machine }) => isOther(machine));
+  const isGranted = grants.has(claim.machine);
+  if (claim.isBroken) return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
+  if (!isGranted) {
+    if (isLimited && claim.hold !== undefined) return claim.hold;
+    if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
+    // The quorum checks do not see a control plane that has a grant and has not gone down yet.
+    const plane = claim.isControlPlane &&
+      others.find(({ machine, purpose }) =>
+        claimOf.get(machine)?.isControlPlane && !down.includes(machine) &&
+        (isLimited || purpose === Purpose.REBOOT)
+      );
+    if (plane) return WaitingForDisruptionBudget([plane.machine]);
+  }
+
+  const isInProgress = (machine: string): boolean => {
+    const grant = grants.get(machine);
+    return grant !== undefined && grant.purpose !== Purpose.DRAIN;
+  };
+  const unavailable = [...new Set([...others.map(({ machine }) => machine), ...down])]
+    .filter(isOther);
+  if (fits(claim, unavailable, ledger)) return undefined;
+  // A machine with a grant stops only for a machine that has failed.
+  const hasFailed = (machine: string) => grants.get(machine)?.wasBroken ?? true;
+  if (isGranted && !unavailable.some(hasFailed)) return undefined;
+  const lasting = unavailable.filter((machine) => !isInProgress(machine));
+  return fits(claim, lasting, ledger)
+    ? WaitingForDisruptionBudget(unavailable.filter(isInProgress))
+    : DisruptionBudgetExhausted(lasting);
+}
+
+/** A machine without a failure domain shares it with no other. */
+function fits(claim: Claim, unavailable: readonly string[], { domains }: BudgetFacts): boolean {
+  const own = domains?.get(claim.machine);
+  return unavailable.length < claim.limit &&
+    (domains === undefined || unavailable.every((other) => own && domains.get(other) === own));
+}
+
+/**
+ * The pods of a node that is not ready may still serve, so broken workers take turns. They do not
+ * wait for a drain, which their own failure may block. The quorum can depend on a control plane's fix.
+ */
+function whyNotItsTurn(
+  claim: Claim,
+  others: readonly DisruptionGrant[],
+  ledger: Ledger,
+): Reason | undefined {
+  const busy = others.filter(({ machine, since, wasBroken }) => {
+    const { step = Step.QUEUED, sinceMs = 0 } = ledger.claimOf.get(machine) ?? {};
+    const elapsedMs = ledger.nowMs - Math.max(sinceMs, instantMs(since));
+    return (step >= Step.READY || wasBroken) && elapsedMs < TURN_MS;
+  }).map(({ machine }) => machine);
+  return claim.isControlPlane || fits(claim, busy, ledger)
+    ? undefined
+    : DisruptionReason.WaitingForDisruptionBudget(busy);
+}
+
+function checkFailed({ purpose }: Claim, message: string): Reason {
+  return purpose === Purpose.UPGRADE
+    ? UpgradeReason.UpgradeCheckFailed(message)
+    : DisruptionReason.HealthCheckFailed(message);
+}
+
+function whyObjectsFail(claim: Claim, { objectChecks }: BudgetFacts): Reason | undefined {
+  if (objectChecks === undefined || objectChecks === "passed") return undefined;
+  return objectChecks === "due"
+    ? DisruptionReason.WaitingForHealthChecks("the health checks are running")
+    : checkFailed(claim, objectChecks.failure);
+}
+
+function whyJobsFail(claim: Claim, round: string, { jobs }: BudgetFacts): Reason | undefined {
+  const open = jobs.filter((job) => !claim.skipsJobs && !(job.round === round && job.isPassed))
+    .map((job) => ({ name: job.name, failure: job.round === round ? job.failure : "" }));
+  if (open.length === 0) return undefined;
+  const message = open.map(({ name, failure }) =>
+    `health check "${name}" ${failure === "" ? "is running" : `fails: ${failure}`}`
+  ).join("; ");
+  return open.some(({ failure }) => failure !== "")
+    ? checkFailed(claim, message)
+    : DisruptionReason.WaitingForHealthChecks(message);
+}
+
+function mustYield(claim: Claim, reason: Reason, nowMs: number): boolean {
+  const { purpose, slotWantedBy, sinceMs } = claim;
+  if (purpose !== Purpose.UPGRADE && purpose !== Purpose.CONFIG) return false;
+  const isWanted = slotWantedBy === "fix" ||
+    slotWantedBy === "patch" && purpose === Purpose.UPGRADE && reason.severity === "blocked";
+  return nowMs - sinceMs >= YIELD_MS && (isWanted || reason === claim.hold);
+}
+
+function rememberSuspect(
+  suspect: string | undefined,
+  isNew: boolean,
+  checked: readonly (Reason | undefined)[],
+  facts: BudgetFacts,
+) {
+  const { current, nowMs } = facts;
+  if (!suspect || !hasChecks(facts) || checked.includes(undefined)) return {};
+  // The time is extended in large steps, so that a failing check causes few writes.
+  const isExtended = isNew ||
+    checked.length > 0 && instantMs(current?.lastMachineUntil) - nowMs < SUSPECT_MS / 2;
+  return {
+    lastMachine: suspect,
+    lastMachineUntil: isExtended ? timestampFromMs(nowMs + SUSPECT_MS) : current?.lastMachineUntil,
+  };
+}

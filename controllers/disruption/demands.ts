@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lists the operations that want a machine down, from the intent that each has stored. Any new
+ * operation that takes machines down must be added here, and must wait for `clearance.ts`.
+ *
+ * @module
+ */
+
+import { derived, type FactsOf, one, parent } from "../../cosi/inputs.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_status.ts";
+import { DisruptionRequest, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { BOOT } from "../talos/target.ts";
+import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./clearance.ts";
+
+/** The inputs from which the demands follow. */
+export const DEMAND_INPUTS = {
+  current: one(MachineDisruption),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  setNode: one(MachineSetNode),
+  config: one(ClusterMachineConfigStatus),
+  upgrade: one(MachineUpgrade),
+  slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
+  request: one(DisruptionRequest),
+  isConnected: derived({ own: one(Machine) }, ({ own }) => own?.spec.connected === true),
+  boot: BOOT,
+};
+
+/** The inputs, and the time. */
+export type DemandFacts = FactsOf<typeof DEMAND_INPUTS> & { readonly nowMs: number };
+
+/** An operation that wants the machine down. */
+export interface Demand {
+  readonly purpose: Purpose;
+  readonly ticket: string;
+  /** The operation has found the machine unhealthy for long enough. */
+  readonly isForUnhealthy?: boolean;
+  /** It is past the point at which it could wait, so it only counts against the budget. */
+  readonly hasStarted?: boolean;
+}
+
+type Member = Resource<typeof ClusterMachine>;
+
+/** A machine that has not reconnected this long after its reset no longer uses the budget, in ms. */
+const RESET_MS = 10 * 60_000;
+
+/** A request to wipe disks expires if the removal does not follow within this time, in ms. */
+const WIPE_REQUEST_MS = 60_000;
+
+/** The demands on a machine. The first one decides how its drain ends. */
+export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
+  if (facts.cluster?.metadata.phase !== "running") return [];
+  if (machine.metadata.phase !== "running") return ofRemoval(facts);
+  const repair = facts.slots?.spec.slots.find((slot) =>
+    slot.machine === machine.metadata.id && slot.purpose === REPAIR_PURPOSE
+  );
+  const ticket = facts.config?.spec.disruptionTicket;
+  const request = findRequest(machine, facts)?.spec;
+  return [
+    ...repair
+      ? [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(repair), isForUnhealthy: true }]
+      : [],
+    ...ofUpgrade(facts),
+    ...ticket ? [{ purpose: Purpose.CONFIG, ticket }] : [],
+    ...request && request.purpose !== Purpose.REMOVAL
+      ? [{ purpose: request.purpose, ticket: request.ticket }]
+      : [],
+  ];
+}
+
+function ofRemoval({ config, isConnected, nowMs }: DemandFacts): Demand[] {
+  const { step = RemovalStep.NONE, resetAt } = config?.spec.removal ?? {};
+  const isResetting = resetAt !== undefined && nowMs - instantMs(resetAt) < RESET_MS;
+  if (step < RemovalStep.DRAIN || !isConnected && !isResetting) return [];
+  return [{
+    purpose: Purpose.REMOVAL,
+    ticket: REMOVAL_TICKET,
+    hasStarted: step > RemovalStep.DRAIN,
+  }];
+}
+
+/** A machine that is upgraded before it has joined its cluster serves nothing. */
+function ofUpgrade({ upgrade }: DemandFacts): Demand[] {
+  if (upgrade?.spec.installed === undefined) return [];
+  const { step, ill } = upgrade.spec;
+  if (step === UpgradeStep.NONE || step === UpgradeStep.RELEASE) return [];
+  return [{
+    purpose: Purpose.UPGRADE,
+    ticket: upgradeTicketOf(upgrade.spec),
+    isForUnhealthy: ill,
+    hasStarted: step !== UpgradeStep.INSPECT && step !== UpgradeStep.DRAIN,
+  }];
+}
+
+/** Whether a request is from the machine's present membership in a cluster, and is not deleted. */
+export function isRequestFor(
+  machine: Member,
+  { metadata }: Resource<typeof DisruptionRequest>,
+): boolean {
+  return metadata.phase === "running" &&
+    instantMs(metadata.created) >= instantMs(machine.metadata.created);
+}
+
+/** The user's request, unless it has become obsolete and is to be deleted. */
+export function findRequest(machine: Member, facts: DemandFacts): DemandFacts["request"] {
+  const { request, current, config, setNode, boot, nowMs } = facts;
+  if (request === undefined || !isRequestFor(machine, request)) return undefined;
+  const { metadata, spec } = request;
+  if (spec.purpose === Purpose.REMOVAL) {
+    const isDue = setNode?.metadata.phase !== "running" ||
+      nowMs - instantMs(metadata.updated ?? metadata.created) < WIPE_REQUEST_MS;
+    return isDue && config !== undefined ? request : undefined;
+  }
+  // Another operation may have rebooted the machine while the request waited.
+  const hasRebooted = spec.purpose === Purpose.REBOOT && !spec.powerCycle && spec.boot !== "" &&
+    boot !== "" && boot !== spec.boot && current?.spec.reboot?.ticket !== spec.ticket;
+  return machine.metadata.phase === "running" && !hasRebooted ? request : undefined;
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { Secret } from "../../base/redact.ts";
+import { readPod, type Tree } from "../../kubernetes/objects.ts";
+import { type Drain, type DrainPort, drainRound } from "./drain.ts";
+import { NOTHING_TO_DRAIN } from "./testing.ts";
+
+const NODE = {
+  name: "n",
+  cluster: { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } },
+};
+const { signal } = new AbortController();
+
+/** `osd` is critical, `stuck` refuses its eviction, and `calico` returns. Each has a volume. */
+function nodeWith(...names: string[]) {
+  let created = 0;
+  const podOf = (name: string) =>
+    readPod({
+      metadata: { namespace: "shop", name, uid: `uid-${created++}`, labels: { app: name } },
+      spec: {
+        priority: name === "osd" ? 2_000_001_000 : 0,
+        volumes: [{ persistentVolumeClaim: { claimName: name } }],
+      },
+    });
+  const node = { pods: names.map(podOf), attached: [] as string[], evicted: [] as string[] };
+  const kubernetes: DrainPort = {
+    ...NOTHING_TO_DRAIN,
+    listLeavingPods: () => Promise.resolve(node.pods),
+    listPods: () => Promise.resolve(node.pods),
+    list: (_cluster, path) =>
+      Promise.resolve(
+        node.attached.map((name): Tree =>
+          path.endsWith("/volumeattachments")
+            ? { spec: { nodeName: "n", source: { persistentVolumeName: `pv-${name}` } } }
+            : { metadata: { namespace: "shop", name }, spec: { volumeName: `pv-${name}` } }
+        ),
+      ),
+    evict: (_cluster, { name, uid }) => {
+      if (name === "stuck") {
+        return Promise.resolve({ kind: "blocked", budget: "db", reason: "", retryAfterMs: 1 });
+      }
+      node.evicted.push(name);
+      node.pods = node.pods.filter((pod) => pod.uid !== uid).concat(
+        name === "calico" ? podOf(name) : [],
+      );
+      return Promise.resolve({ kind: "evicted" });
+    },
+  };
+  let pods: readonly string[] | undefined;
+  /** Runs up to five rounds, and returns `done` or the obstacle. */
+  const drain = async (options: Partial<Drain> = {}): Promise<string> => {
+    const usual = { node: NODE, isStrict: true, isOnlyNode: false, podSelector: undefined };
+    for (let count = 1;; count++) {
+      const round = await drainRound(kubernetes, { ...usual, ...options, pods }, signal);
+      pods = round.pods;
+      if (round.isDone || count === 5) return round.isDone ? "done" : round.obstacle?.message ?? "";
+    }
+  };
+  return { node, drain };
+}
+
+Deno.test("a drain ends although a pod that tolerates the cordon is recreated", async () => {
+  const { node, drain } = nodeWith("calico", "web");
+  deepStrictEqual([await drain(), node.evicted], ["done", ["calico", "web"]]);
+});
+
+Deno.test("a pod that cannot be evicted is named, and the storage stays for it", async () => {
+  const { node, drain } = nodeWith("osd", "stuck", "web");
+  strictEqual(await drain(), 'eviction is blocked for shop/stuck (PodDisruptionBudget "db")');
+  deepStrictEqual(node.evicted, ["web"]);
+});
+
+Deno.test("a strict drain evicts the storage after the volumes of the applications are detached", async () => {
+  const { node, drain } = nodeWith("osd", "web");
+  node.attached = ["web", "osd"];
+  match(await drain(), /still attached to the node: pv-web$/);
+  deepStrictEqual(node.evicted, ["web"]);
+  node.attached = ["osd"];
+  match(await drain(), /still attached to the node: pv-osd$/);
+  node.attached = [];
+  deepStrictEqual([await drain(), node.evicted], ["done", ["web", "osd"]]);
+});
+
+Deno.test("a basic drain evicts all pods at once, and ignores volumes", async () => {
+  const { node, drain } = nodeWith("osd", "web");
+  node.attached = ["web"];
+  deepStrictEqual([await drain({ isStrict: false }), node.evicted], ["done", ["osd", "web"]]);
+});
+
+Deno.test("a drain leaves the pods outside its selector, and their volumes", async () => {
+  const { node, drain } = nodeWith("stuck", "web");
+  node.attached = ["stuck"];
+  deepStrictEqual([await drain({ podSelector: "app!=stuck" }), node.evicted], ["done", ["web"]]);
+});
+
+Deno.test("the drain of a single node leaves the storage, and the pods that refuse", async () => {
+  const { node, drain } = nodeWith("osd", "stuck", "web");
+  node.attached = ["stuck"];
+  deepStrictEqual([await drain({ isOnlyNode: true }), node.evicted], ["done", ["web"]]);
+});

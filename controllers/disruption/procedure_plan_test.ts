@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { match } from "node:assert/strict";
+import { fakeResource } from "../../cosi/testing.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../resources/maintenance/disruption.ts";
+import { planDisruption, type ProcedureFacts } from "./procedure_plan.ts";
+
+type Fields = Exclude<MessageInitShape<typeof MachineDisruption.schema>, { $typeName: string }>;
+
+const ZERO = timestampFromMs(0);
+const LATE = { nowMs: 301_000 };
+const BASIC = { drainMode: "basic" } as const;
+const BLOCKED = { step: Step.DRAIN, obstacle: "a/b", hasListedPods: true };
+const NO_API = { step: Step.INSPECT, obstacle: "No answer" };
+const REMOVAL = {
+  config: fakeResource(ClusterMachineConfigStatus, "m", { removal: { step: RemovalStep.DRAIN } }),
+};
+const REBOOT = {
+  config: undefined,
+  request: fakeResource(DisruptionRequest, "m", {
+    purpose: Purpose.REBOOT,
+    ticket: "t",
+    boot: "1",
+  }),
+};
+const REBOOTING = { step: Step.READY, reboot: { ticket: "t", boot: "1" } };
+
+function grantOf(disruption: string) {
+  return { budget: create(ClusterDisruptions.schema, { grants: [{ machine: "m", disruption }] }) };
+}
+
+/** The next step, call and reason for a healthy machine with a grant, whose patch reboots it. */
+function decide(fields: Fields, facts: Partial<ProcedureFacts>): string {
+  const { metadata, spec } = fakeResource(ClusterMachine, "m", {});
+  const phase = facts.config?.spec.removal ? "tearingDown" : "running";
+  const plan = planDisruption({ metadata: { ...metadata, phase }, spec }, {
+    current: fakeResource(MachineDisruption, "m", {
+      id: "d",
+      since: ZERO,
+      tickets: ["t"],
+      ...fields,
+    }),
+    cluster: fakeResource(Cluster, "c", {}),
+    config: fakeResource(ClusterMachineConfigStatus, "m", { disruptionTicket: "t" }),
+    setNode: undefined,
+    upgrade: undefined,
+    slots: undefined,
+    request: undefined,
+    restoreHold: undefined,
+    isConnected: true,
+    boot: "1",
+    settings: settingsOf(),
+    drainMode: "strict",
+    hasNode: true,
+    isReady: true,
+    isReachable: true,
+    nowMs: 1,
+    ...grantOf("d"),
+    ...facts,
+  });
+  if (plan.kind !== "write") return plan.kind;
+  return `${Step[plan.spec.step ?? 0]} ${plan.action?.call ?? "-"} ${plan.spec.reasonCode}`;
+}
+
+const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, RegExp]>> = {
+  "does nothing with the grant of an earlier disruption": [{}, grantOf("old"), /^QUEUED - Wait/],
+  "drains before a patch reboots": [{}, {}, /^INSPECT/],
+  "does not in basic mode": [{}, BASIC, /^READY/],
+  "drains before a requested reboot in basic mode": [{}, { ...BASIC, ...REBOOT }, /^INSPECT/],
+  "drains a machine that has only just become unready": [{}, { isReady: false }, /^INSPECT/],
+  "skips the drain of a broken machine": [
+    { ...BLOCKED, unreadySince: ZERO },
+    { isReady: false, ...LATE },
+    /^READY/,
+  ],
+  "does not take an unreachable machine for broken": [
+    { ...BLOCKED, unreadySince: ZERO },
+    { isReady: false, isReachable: false, ...LATE },
+    /^DRAIN/,
+  ],
+  "keeps evicting after the timeout": [BLOCKED, LATE, /^DRAIN drain DrainTimedOut/],
+  "reboots anyway on request": [
+    BLOCKED,
+    { ...LATE, settings: { ...settingsOf(), rebootAnyway: "always" } },
+    /^READY/,
+  ],
+  "lets a patch through without a Kubernetes API": [NO_API, { nowMs: 61_000 }, /^READY/],
+  "blocks a strict removal": [BLOCKED, { ...REMOVAL, ...LATE }, /^DRAIN drain DrainTimedOut/],
+  "blocks it without a Kubernetes API": [NO_API, { ...REMOVAL, ...LATE }, /^INSPECT inspect/],
+  "lets a basic removal proceed": [BLOCKED, { ...REMOVAL, ...LATE, ...BASIC }, /^READY/],
+  "drains again for a removal that follows a forced reboot": [
+    { step: Step.READY },
+    REMOVAL,
+    /^INSPECT/,
+  ],
+  "stops clearing operations before it uncordons": [
+    { step: Step.READY, cordoned: true },
+    { config: undefined },
+    /^UNCORDON - /,
+  ],
+  "leaves a user's cordon": [{ step: Step.READY }, { config: undefined }, /^destroy/],
+  "stores the boot before it reboots": [{ step: Step.READY }, REBOOT, /^READY - RebootIn/],
+  "reboots that boot": [REBOOTING, REBOOT, /^READY reboot/],
+  "does not reboot the next boot after a lost reply": [
+    REBOOTING,
+    { ...REBOOT, boot: "2" },
+    /^READY - /,
+  ],
+  "ends a reboot at the health gate": [
+    REBOOTING,
+    { ...REBOOT, boot: "2", verdict: { isPassed: true, reason: "" } },
+    /deleteRequest/,
+  ],
+  "drops a reboot that another operation has done": [{}, { ...REBOOT, boot: "2" }, /deleteRequest/],
+};
+
+for (const [name, [fields, facts, expected]] of Object.entries(CASES)) {
+  Deno.test(`planDisruption() ${name}`, () => match(decide(fields, facts), expected));
+}

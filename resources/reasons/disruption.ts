@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Why a machine is not taken down yet, or is not back in service. @module */
+
+import { defineReasons } from "../../base/reason.ts";
+import { listedNames } from "../../base/words.ts";
+
+/** Reasons of disruption budgets, health checks and requested reboots. */
+export const DisruptionReason = defineReasons({
+  WaitingForDisruptionBudget: {
+    severity: "progress",
+    message: (busy: readonly string[] = []) =>
+      "waiting for the cluster's disruption budget" +
+      (busy.length === 0 ? "" : `: ${listedNames(busy)} must be back first`),
+    description: "The disruption budget limits how many machines of a cluster are down at once.",
+    nextStep: "Batuta continues when the other machines are back in service.",
+  },
+  DisruptionBudgetExhausted: {
+    severity: "blocked",
+    message: (down: readonly string[]) =>
+      `the cluster's disruption budget is used up by ${listedNames(down)}, which ${
+        down.length === 1 ? "is" : "are"
+      } not ready or drained on request`,
+    description: "Machines that are down already count against the disruption budget.",
+    nextStep: "Bring the machine back or uncordon it. To continue without it, remove it, lock it " +
+      "if it is a worker, or raise the budget.",
+    command: "batuta ctl cluster disruptions <cluster>",
+  },
+  WaitingForHealthChecks: {
+    severity: "progress",
+    message: (detail: string) => detail,
+    description: "The cluster's health checks run before a machine is taken down.",
+    nextStep: "Batuta continues when they pass.",
+  },
+  HealthCheckFailed: {
+    severity: "blocked",
+    message: (detail: string) => detail,
+    description: "A health check of the cluster fails, so no further machine is taken down. This " +
+      "is normal while storage rebuilds its replicas.",
+    nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
+    command: "batuta ctl cluster disruptions <cluster>",
+  },
+  WaitingForVolumeDetach: {
+    severity: "progress",
+    message: (volumes: readonly string[]) =>
+      `volumes are still attached to the node: ${listedNames(volumes)}`,
+    description: "A strict drain waits until the volumes of the evicted pods are detached.",
+    nextStep: "Batuta continues when their VolumeAttachments are deleted.",
+  },
+  DisruptionCallFailed: {
+    severity: "progress",
+    message: (detail: string) => detail,
+    description: "A call to cordon, drain, reboot or uncordon a node has failed.",
+    nextStep: "Batuta repeats the call.",
+  },
+  RebootInProgress: {
+    severity: "progress",
+    message: (detail: string) => detail,
+    description: "A requested reboot ends when the machine has passed the health gate.",
+    nextStep: "Batuta continues automatically.",
+  },
+  RebootStalled: {
+    severity: "actionRequired",
+    message: (detail: string) => `the machine is not back 15 minutes after its reboot: ${detail}`,
+    description: "A machine has not passed the health gate after a requested reboot. It keeps " +
+      "its share of the disruption budget.",
+    nextStep: "Fix the machine, or cancel the reboots.",
+    command: "batuta ctl cluster reboot <cluster> --cancel",
+  },
+});

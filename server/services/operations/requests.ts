@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Cordons and drains nodes, and stores the other requests that wait for a cluster's disruption
+ * budget. Controllers do the rest.
+ *
+ * @module
+ */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { sh } from "../../../base/shell.ts";
+import { findKubernetesTarget } from "../../../controllers/cluster/kubernetes_target.ts";
+import type { NodeReference } from "../../../controllers/disruption/drain.ts";
+import { identifyDisk, isDataDisk } from "../../../controllers/removal/data_disks.ts";
+import { targetOf } from "../../../controllers/talos/target.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { type Operation, refusal, writeFor } from "./operation.ts";
+
+type RequestFields = Pick<
+  MessageInitShape<typeof DisruptionRequest.schema>,
+  "powerCycle" | "now" | "dataDisks"
+>;
+
+/** The machine's request that has not been deleted. */
+export function findRequest(
+  { state, id }: Operation,
+): Resource<typeof DisruptionRequest> | undefined {
+  const request = peekResource(state, DisruptionRequest, id);
+  return request?.metadata.phase === "running" ? request : undefined;
+}
+
+function requireMember(operation: Operation): void {
+  const phase = peekResource(operation.state, ClusterMachine, operation.id)?.metadata.phase;
+  if (phase === "running") return;
+  throw refusal(
+    operation,
+    phase === undefined ? "it is in no cluster" : "it is leaving its cluster",
+  );
+}
+
+/** Stores a request. A repeated one keeps its ticket and its place; a removal replaces any other. */
+export async function putRequest(
+  operation: Operation,
+  purpose: Purpose,
+  fields: RequestFields,
+): Promise<void> {
+  const { state, id, cluster = "" } = operation;
+  requireMember(operation);
+  const stored = findRequest(operation);
+  const isSame = stored?.spec.purpose === purpose;
+  if (stored && !isSame && purpose !== Purpose.REMOVAL && stored.spec.purpose !== Purpose.REMOVAL) {
+    throw refusal(
+      operation,
+      stored.spec.purpose === Purpose.DRAIN
+        ? `it is drained on request; run "${sh`batuta ctl machine uncordon ${id}`}" first`
+        : `its reboot is not finished; "${sh`batuta ctl cluster reboot ${cluster} --cancel`}" withdraws it`,
+    );
+  }
+  const { ticket, boot } = stored && isSame ? stored.spec : {
+    ticket: crypto.randomUUID(),
+    boot: peekResource(state, Link, id)?.spec.nodePublicKey ?? "",
+  };
+  const spec = { ...fields, purpose, ticket, boot };
+  const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
+  await writeFor(
+    operation,
+    stored ? "update" : "create",
+    draftOf(DisruptionRequest, metadata, { spec }),
+  );
+}
+
+/** Deletes the machine's request if it has this purpose. Returns whether there was one. */
+export async function withdrawRequest(operation: Operation, purpose: Purpose): Promise<boolean> {
+  const stored = findRequest(operation);
+  if (stored?.spec.purpose !== purpose) return false;
+  await writeFor(operation, "teardown", draftOf(DisruptionRequest, stored.metadata, stored));
+  return true;
+}
+
+/** Withdraws a requested reboot. */
+export async function cancelReboot(operation: Operation): Promise<string[]> {
+  return await withdrawRequest(operation, Purpose.REBOOT) ? ["its reboot is withdrawn"] : [];
+}
+
+async function findNode(operation: Operation): Promise<NodeReference> {
+  const { state, id } = operation;
+  requireMember(operation);
+  const name = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;
+  const cluster = await findKubernetesTarget(operation.cluster ?? "", {
+    find: (type, id) => Promise.resolve(peekResource(state, type, id)),
+  });
+  if (name && cluster) return { name, cluster };
+  throw refusal(operation, "it has no Kubernetes node yet");
+}
+
+/** Refuses while the server itself decides whether the node is cordoned. */
+function requireUndisturbed(operation: Operation): void {
+  const { purpose, step } = peekResource(operation.state, MachineDisruption, operation.id)?.spec ??
+    {};
+  if (purpose === undefined || purpose === Purpose.DRAIN || step === Step.QUEUED) return;
+  const name = purpose === Purpose.CONFIG ? "configuration change" : Purpose[purpose].toLowerCase();
+  throw refusal(operation, `its ${name} is in progress; try again when that has finished`);
+}
+
+async function setUnschedulable(operation: Operation, isUnschedulable: boolean): Promise<string> {
+  const { kubernetes, authorizer, call, id, dryRun } = operation;
+  const { cluster, name } = await findNode(operation);
+  requireUndisturbed(operation);
+  if (dryRun) return name;
+  authorizer.audit(call, authorizer.principalOf(call), {
+    type: "update",
+    resourceType: ClusterMachine.type,
+    resourceId: id,
+    cluster: operation.cluster,
+    details: { machine: { unschedulable: isUnschedulable } },
+  });
+  await kubernetes.setUnschedulable(cluster, name, isUnschedulable, { signal: call.signal });
+  return name;
+}
+
+/** Marks the machine's node as unschedulable. */
+export async function cordon(operation: Operation): Promise<string[]> {
+  return [`node "${await setUnschedulable(operation, true)}" gets no new pods, and keeps its pods`];
+}
+
+/** Ends a requested drain, and makes the node schedulable. */
+export async function uncordon(operation: Operation): Promise<string[]> {
+  requireUndisturbed(operation);
+  // The request goes first, because a drain cordons the node again in each round.
+  const wasDrained = await withdrawRequest(operation, Purpose.DRAIN);
+  return [
+    `node "${await setUnschedulable(operation, false)}" gets new pods again`,
+    ...wasDrained ? ["it no longer uses the cluster's disruption budget"] : [],
+  ];
+}
+
+/** Requests a drain that lasts until the node is uncordoned. */
+export async function drain(operation: Operation, now: boolean): Promise<string[]> {
+  const { state, clock, id, cluster = "" } = operation;
+  const { name } = await findNode(operation);
+  const maintenance = peekResource(state, ClusterMaintenance, cluster)?.spec;
+  const hold = now ? undefined : findMachineHold(maintenance, id, clock.nowMs());
+  if (hold !== undefined) {
+    const command = sh`batuta ctl machine drain ${id} --now`;
+    throw refusal(operation, `${hold.blocker.message}; "${command}" overrides this check`);
+  }
+  await putRequest(operation, Purpose.DRAIN, { now });
+  return [
+    `node "${name}" is cordoned and its pods are evicted, once the disruption budget and the ` +
+    "health checks allow it",
+    `it uses the budget until "${sh`batuta ctl machine uncordon ${id}`}"`,
+  ];
+}
+
+/** Asks the coming removal to wipe these data disks, which are looked up on the machine. */
+export async function requestDataWipe(
+  operation: Operation,
+  words: readonly string[],
+): Promise<string[]> {
+  const { state, talos, call, id, cluster = "" } = operation;
+  const machine = peekResource(state, Machine, id);
+  if (!machine?.spec.connected) {
+    throw refusal(operation, "its disks are unknown: it is not connected");
+  }
+  const target = targetOf(machine, {
+    clusterMachine: peekResource(state, ClusterMachine, id),
+    link: peekResource(state, Link, id),
+    talosConfig: peekResource(state, TalosConfig, cluster),
+  });
+  const disks = (await talos.readDisks(target, { signal: call.signal })).filter(isDataDisk);
+  const names = new Set(words.join().toLowerCase().replaceAll("/dev/", "").match(/[^\s,;]+/g));
+  const unknown = [...names.difference(new Set(disks.map(({ name }) => name)))];
+  if (names.size === 0 || unknown.length > 0) {
+    throw refusal(
+      operation,
+      `it has no data disk ${JSON.stringify(unknown.join(", ").slice(0, 200))}; it has ${
+        disks.map(({ spec }) => spec.devPath).join(", ") || "none"
+      }`,
+    );
+  }
+  const dataDisks = disks.filter(({ name }) => names.has(name)).map(identifyDisk);
+  await putRequest(operation, Purpose.REMOVAL, { dataDisks });
+  return dataDisks.map(({ path, size }) =>
+    `${path} (${Math.round(Number(size) / 1e9)} GB) loses its partitions and file systems`
+  );
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Says how many machines of a cluster a change takes down at once, and warns of what could harm
+ * replicated storage.
+ *
+ * @module
+ */
+
+import { codeOf } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
+import { findKubernetesTarget } from "../../../controllers/cluster/kubernetes_target.ts";
+import { readObjectChecks } from "../../../controllers/disruption/object_checks.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import type { StateView } from "../../../cosi/typed.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
+import { readDisruptionPolicy } from "../../../resources/cluster/disruption_policy.ts";
+import {
+  HEALTH_CHECK_PRESETS,
+  pathOfCheck,
+} from "../../../resources/cluster/health_check_presets.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
+
+type Disruption = NonNullable<Effect["disruption"]>;
+
+/** A suggestion is not worth a slower plan, in ms. */
+const LOOKUP_MS = 2_000;
+
+/** How a set's machines go down, within the set's own limit and the cluster's budget. */
+export function disruptionOf(
+  state: StateView,
+  set: Resource<typeof MachineSet>,
+  purpose: Purpose,
+  setLimit: number,
+): Disruption {
+  const { budget } = readDisruptionPolicy(state, set.metadata.labels[LABEL_CLUSTER] ?? "");
+  const limit = limitOfSet(budget, set, purpose);
+  const atOnce = Math.min(setLimit, limit);
+  return { purpose, limit, atOnce, isControlPlane: isControlPlane(set.metadata) };
+}
+
+/** The most machines that these effects on one cluster have down at once. */
+export function countAtOnce(effects: readonly Effect[]): number {
+  const all = effects.flatMap(({ disruption, machines = [] }) =>
+    disruption ? { ...disruption, atOnce: Math.min(disruption.atOnce, machines.length) } : []
+  );
+  const { planes = [], workers = [] } = Object.groupBy(
+    all,
+    ({ isControlPlane }) => isControlPlane ? "planes" : "workers",
+  );
+  const sum = workers.reduce((total, { atOnce }) => total + atOnce, 0);
+  // Workers are upgraded after the control planes. Nothing else has an order.
+  const overlaps = planes.length > 0 && all.some(({ purpose }) => purpose !== Purpose.UPGRADE);
+  const limit = Math.max(...all.map((each) => each.limit));
+  return Math.max(1, Math.min(limit, sum + Number(overlaps)));
+}
+
+/** The totals and warnings for each cluster in which the effects take machines down. */
+export async function predictDisruptions(
+  context: PreviewContext,
+  effects: readonly Effect[],
+): Promise<Effect[]> {
+  const byCluster = Map.groupBy(
+    effects.filter(({ disruption, machines = [] }) => disruption && machines.length > 0),
+    ({ ref }) => ref.id,
+  );
+  const predicted = await Promise.all([...byCluster].map(async ([cluster, own]) => {
+    const ref = refOf(Cluster, cluster);
+    return [
+      ...describeTotal(context.after, cluster, own),
+      ...warnOfDrains(context.after, cluster, own),
+      ...await suggestPresets(context, cluster),
+    ].map((effect) => ({ ref, ...effect }));
+  }));
+  return predicted.flat();
+}
+
+type Words = Omit<Effect, "ref">;
+
+function command(cluster: string, option: string): string {
+  return `"${sh`batuta ctl cluster disruptions ${cluster}`} ${option}"`;
+}
+
+function describeTotal(state: StateView, cluster: string, effects: readonly Effect[]): Words[] {
+  const { budget, hasChecks } = readDisruptionPolicy(state, cluster);
+  const length = countAtOnce(effects);
+  if (!isLimited(budget) && budget.isDefault && length > 1) {
+    return [{
+      text: `Up to ${length} machines of ${cluster} can be down at once, because it has no ` +
+        `disruption budget; set one with ${command(cluster, "--max-unavailable 1")}.`,
+    }];
+  }
+  if (new Set(effects.flatMap(({ machines = [] }) => machines)).size < 2) return [];
+  const domain = budget.failureDomain && length > 1
+    ? `, all with the same ${budget.failureDomain}`
+    : "";
+  return [{
+    weight: Weight.NOTHING,
+    text: `Takes down at most ${counted({ length })} of ${cluster} at once${domain}${
+      hasChecks ? ", after its health checks" : ""
+    }.`,
+  }];
+}
+
+/** Only the server's default gets a warning, not a mode that a user has chosen. */
+function warnOfDrains(state: StateView, cluster: string, effects: readonly Effect[]): Words[] {
+  const affected = (purpose: Purpose): string[] =>
+    effects.flatMap(({ disruption, machines = [] }) =>
+      disruption?.purpose === purpose ? machines : []
+    )
+      .filter((machine) => {
+        const { settings, drainMode } = readDisruptionPolicy(state, cluster, machine);
+        return drainMode === "basic" && settings.drain === undefined;
+      });
+  const advice = `${command(cluster, "--drain strict")} changes that`;
+  return [
+    [Purpose.CONFIG, "A configuration change reboots a machine without a drain"] as const,
+    [
+      Purpose.REMOVAL,
+      "A removal wipes a machine when its drain times out, despite any PodDisruptionBudget",
+    ] as const,
+  ].flatMap(([purpose, text]) =>
+    affected(purpose).length === 0 ? [] : { text: `${text}; ${advice}.` }
+  );
+}
+
+async function suggestPresets(
+  { kubernetes, before, after }: PreviewContext,
+  cluster: string,
+): Promise<Words[]> {
+  const target = kubernetes && await findKubernetesTarget(cluster, readerOf(before));
+  if (kubernetes === undefined || target === undefined) return [];
+  const checks = readObjectChecks(readDisruptionPolicy(after, cluster).settings.healthChecks ?? "");
+  const missing = HEALTH_CHECK_PRESETS.filter(({ apiVersion }) =>
+    typeof checks === "string" || checks.every((check) => check.apiVersion !== apiVersion)
+  );
+  const signal = AbortSignal.timeout(LOOKUP_MS);
+  const found = await Promise.all(missing.map(async (preset) => {
+    try {
+      await kubernetes.list(target, pathOfCheck(preset), { signal });
+      return [preset.name];
+    } catch (error) {
+      if (codeOf(error) === undefined && !signal.aborted) throw error;
+      return [];
+    }
+  }));
+  const names = found.flat().join(",");
+  return names === "" ? [] : [{
+    text:
+      `No health check waits for ${found.flat().join(" and ")}, whose CRDs ${cluster} has; add ` +
+      `the preset with ${command(cluster, `--health-checks ${names}`)}.`,
+  }];
+}
