@@ -101,7 +101,11 @@ function spawn(
     // The server's environment contains the state key, and its ETCD_* variables may be for another
     // etcd.
     clearEnv: true,
-    env: { PATH: "/usr/local/bin:/usr/bin:/bin", ...childEnvironment(/^PATH$/), ...env },
+    env: {
+      PATH: "/usr/local/bin:/usr/bin:/bin",
+      ...childEnvironment(/^PATH$/, { PATH: Deno.env.get("PATH") ?? "" }),
+      ...env,
+    },
     // Otherwise Ctrl-C would stop the child before the server has finished its last writes.
     detached: true,
     stdin: "piped",
