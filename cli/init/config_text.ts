@@ -113,10 +113,6 @@ machineStore:
 
 ${imagesText(settings)}
 
-# New Kubernetes releases are offered when the registry has their images. Turn it off without Internet.
-kubernetesReleases:
-  discover: true
-
 # The location of all backups, of the clusters' etcd and of the server itself.
 etcdBackup:
   folder: ${scalar(layout.backups)}

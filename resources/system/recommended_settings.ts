@@ -13,6 +13,8 @@ export interface RecommendedSetting {
   readonly value: boolean | number | string;
   /** One sentence about what the setting does. */
   readonly effect: string;
+  /** A server with `registry.offline` does not need it. */
+  readonly needsInternet?: true;
 }
 
 /** All recommended settings. */
@@ -36,6 +38,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   key: "risks.stagedGitUpgrades",
   value: true,
   effect: "Newer versions in a git source reach one cluster first, then the others in waves.",
+}, {
+  key: "kubernetesReleases.discover",
+  value: true,
+  effect: "New Kubernetes releases are offered when the registry has their images.",
+  needsInternet: true,
 }, {
   key: "etcdBackup.defaultInterval",
   value: "6h",

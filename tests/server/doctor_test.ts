@@ -45,7 +45,11 @@ Deno.test(
     const { bucket } = cleanup.use(await startMinio());
     const { server, state, machines } = await startSite(cleanup, 3, {
       versions: { [TALOS_VERSION]: ["1.34.1"], "1.13.9": ["1.34.1"], "1.14.0": ["1.34.1"] },
-      settings: { etcdBackup: { folder: `${home}/backups` } },
+      settings: {
+        etcdBackup: { folder: `${home}/backups` },
+        // A fix turns on the discovery of releases, which must not leave this host.
+        kubernetesReleases: { registryUrl: bucket.endpoint },
+      },
     });
     const ids = machines.map(({ uuid }) => uuid);
     for (const id of ids) await untilInventoried(state, id);

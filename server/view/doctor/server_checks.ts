@@ -73,7 +73,8 @@ export function checkNotifications({ state }: DoctorFacts): Finding[] {
 
 /** Compares the running configuration with that of a new server. */
 export function checkSettings({ config, configPath }: DoctorFacts): Finding[] {
-  return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect }) => {
+  return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect, needsInternet }) => {
+    if (needsInternet && config.registry.offline) return [];
     const own = key.split(".").reduce<unknown>((at, name) => Reflect.get(Object(at), name), config);
     return own ? [] : findingOf(DoctorReason.RecommendedSettingOff(`${key} is off`), {
       nextStep: `${effect} ${DoctorReason.RecommendedSettingOff.nextStep}`,
