@@ -120,7 +120,16 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "proto/gen/",
     ],
   }],
-  ["resources/", { any: ["base/", "lang/", "cosi/resource.ts", "cosi/reasons.ts", "proto/gen/"] }],
+  ["resources/", {
+    any: [
+      "base/",
+      "lang/",
+      "cosi/resource.ts",
+      "cosi/reasons.ts",
+      "cosi/state/label_selector.ts",
+      "proto/gen/",
+    ],
+  }],
   ["templates/", {
     any: [
       "base/",
@@ -147,7 +156,16 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   }],
   ...ADAPTERS.map((adapter) => [adapter, ADAPTER_RULE] as const),
   ["controllers/", {
-    any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/", "templates/"],
+    any: [
+      "base/",
+      "lang/",
+      "cosi/",
+      "resources/",
+      "proto/gen/",
+      "kubernetes/objects.ts",
+      "talos/config/",
+      "templates/",
+    ],
     type: ADAPTERS,
   }],
   ["lab/", {

@@ -36,6 +36,7 @@ import {
   readVolumes,
   type ReportedVolume,
 } from "./volumes.ts";
+import { type EtcdMember, type EtcdMemberStatus } from "./etcd_member.ts";
 
 /** Options of each call. */
 export interface TalosCallOptions {
@@ -52,26 +53,6 @@ type ResetOptions = TalosCallOptions & {
 
 /** A power cycle goes through the firmware; by default Talos uses kexec. */
 type RebootOptions = TalosCallOptions & { readonly isPowerCycle?: boolean };
-
-/** A member of a cluster's etcd, as a machine sees it. */
-export interface EtcdMember {
-  readonly id: bigint;
-  readonly hostname: string;
-  readonly isLearner: boolean;
-  readonly peerUrls: readonly string[];
-}
-
-/** The status of a machine's own etcd member. */
-export interface EtcdMemberStatus {
-  readonly memberId: bigint;
-  /** The member ID of the leader, or 0 without quorum. */
-  readonly leader: bigint;
-  readonly isLearner: boolean;
-  /** Alarms and other errors that etcd reports. */
-  readonly errors: readonly string[];
-  /** The size of the database file, which counts against etcd's quota. */
-  readonly databaseBytes?: number;
-}
 
 /** Whether applying a configuration would reboot the machine. */
 export type ApplyEffect = "reboots" | "atOnce";

@@ -3,7 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { RawResource } from "../cosi/state/raw_resource.ts";
 import { type Change, ChangeSchema, Operation } from "../proto/gen/batuta/preview_pb.ts";
-import type { TemplateChange } from "./change_set.ts";
+import type { TemplateChange } from "./template_change.ts";
 
 /** Converts a write of a sync to the message that the server plans and applies. */
 export function changeMessageOf({ verb, resource }: TemplateChange): Change {

@@ -5,7 +5,6 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../base/bytes.ts";
 import type { Metadata, Ref } from "../cosi/resource.ts";
-import type { ResourceDraft } from "../cosi/state/state.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../resources/cluster/cluster_template_record.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
@@ -22,7 +21,7 @@ import {
   TEMPLATE_TYPES,
   typeOf,
 } from "./existing.ts";
-import { type Fault, faultError, type Location } from "./faults.ts";
+import { type Fault, faultError } from "./faults.ts";
 import { hasGeneratedId, targetOf } from "./ids.ts";
 import type { RenderedTemplate } from "./load.ts";
 import { mergeMetadata, pick, updateOf } from "./merge.ts";
@@ -37,15 +36,7 @@ import {
 } from "./record.ts";
 import type { RenderedResource } from "./render.ts";
 import { secretDeletions, secretWrites } from "./secret_changes.ts";
-
-/** One write of a sync. */
-export interface TemplateChange {
-  readonly verb: "create" | "update" | "delete";
-  /** An update has the version that it replaces, or 0 to replace any version. */
-  readonly resource: ResourceDraft;
-  /** The line of the template that defines the resource. */
-  readonly source?: Location | undefined;
-}
+import { type TemplateChange } from "./template_change.ts";
 
 /** A machine that a sync removes from its set, which wipes it. */
 export interface Wipe {

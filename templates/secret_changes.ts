@@ -11,7 +11,7 @@ import {
   SOPS_SECRET_PREFIX,
 } from "../resources/config/config_secret.ts";
 import { LABEL_CLUSTER } from "../resources/labels.ts";
-import type { TemplateChange } from "./change_set.ts";
+import type { TemplateChange } from "./template_change.ts";
 import { type Existing, keyOf } from "./existing.ts";
 import type { RenderedTemplate } from "./load.ts";
 

@@ -52,7 +52,7 @@ export interface DrainRound {
   /** The UIDs to store for the next round. */
   readonly pods: readonly string[];
   readonly isDone: boolean;
-  readonly obstacle?: Reason;
+  readonly blocker?: Reason;
 }
 
 /** Evictions in flight for one node; each may wait for an admission webhook. */
@@ -104,7 +104,7 @@ export async function drainRound(
   if (isStrict && applications.length === 0) {
     const volumes = await listUnusedAttachments(kubernetes, node, signal);
     if (volumes.length > 0) {
-      return { pods, isDone: false, obstacle: DisruptionReason.WaitingForVolumeDetach(volumes) };
+      return { pods, isDone: false, blocker: DisruptionReason.WaitingForVolumeDetach(volumes) };
     }
   }
   if (remaining.length === 0) return { pods, isDone: true };
@@ -115,12 +115,12 @@ export async function drainRound(
     const isKept = (uid: string) => refusals.every(({ pod }) => pod.uid !== uid);
     return isAlone
       ? { pods: pods.filter(isKept), isDone: false }
-      : { pods, isDone: false, obstacle: describeRefusals(refusals) };
+      : { pods, isDone: false, blocker: describeRefusals(refusals) };
   }
   const left = (await list()).filter(({ uid }) => next.some((pod) => pod.uid === uid));
   if (left.length === 0) return { pods, isDone: false };
   const message = `evicted pods have not terminated: ${listedNames(left.map(nameOf))}`;
-  return { pods, isDone: false, obstacle: RemovalReason.DrainingNode(message) };
+  return { pods, isDone: false, blocker: RemovalReason.DrainingNode(message) };
 }
 
 function nameOf({ namespace, name }: KubernetesPod): string {

@@ -48,13 +48,13 @@ function nodeWith(...names: string[]) {
     },
   };
   let pods: readonly string[] | undefined;
-  /** Runs up to five rounds, and returns `done` or the obstacle. */
+  /** Runs up to five rounds, and returns `done` or the blocker. */
   const drain = async (options: Partial<Drain> = {}): Promise<string> => {
     const usual = { node: NODE, isStrict: true, isOnlyNode: false, podSelector: undefined };
     for (let count = 1;; count++) {
       const round = await drainRound(kubernetes, { ...usual, ...options, pods }, signal);
       pods = round.pods;
-      if (round.isDone || count === 5) return round.isDone ? "done" : round.obstacle?.message ?? "";
+      if (round.isDone || count === 5) return round.isDone ? "done" : round.blocker?.message ?? "";
     }
   };
   return { node, drain };

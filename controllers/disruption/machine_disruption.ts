@@ -142,7 +142,7 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
       } catch (error) {
         if (codeOf(error) === undefined || signal.aborted) throw error;
         if (action.call === "deleteRequest") throw error;
-        return obstacleOf(DisruptionReason.DisruptionCallFailed(formatError(error)));
+        return blockerOf(DisruptionReason.DisruptionCallFailed(formatError(error)));
       }
     },
   });
@@ -212,9 +212,9 @@ async function findEtcd({ metadata: { labels } }: Member, reader: Reader) {
   };
 }
 
-function obstacleOf(reason: Reason | undefined): Changes {
+function blockerOf(reason: Reason | undefined): Changes {
   const { message = "", code = "" } = reason ?? {};
-  return { obstacle: redactParameters(message).slice(0, MAX_ERROR_LENGTH), obstacleCode: code };
+  return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
 }
 
 async function makeCall(
@@ -233,7 +233,7 @@ async function makeCall(
   if (call === "reboot") {
     const refusal = await requestReboot(ports, machine, facts, signal);
     const sent = refusal === undefined ? timestampFromMs(clock.nowMs()) : undefined;
-    return { ...obstacleOf(refusal), reboot: record.reboot && { ...record.reboot, sent } };
+    return { ...blockerOf(refusal), reboot: record.reboot && { ...record.reboot, sent } };
   }
   if (node === undefined) return {};
   switch (call) {
@@ -246,7 +246,7 @@ async function makeCall(
       return { ...enter(Step.DRAIN, clock.nowMs()), cordoned, isOnlyNode: nodes.length === 1 };
     }
     case "drain": {
-      const { pods, isDone, obstacle } = await drainRound(kubernetes, {
+      const { pods, isDone, blocker } = await drainRound(kubernetes, {
         node,
         isStrict: facts.drainMode !== "basic",
         isOnlyNode: record.isOnlyNode,
@@ -255,7 +255,7 @@ async function makeCall(
       }, signal);
       return isDone
         ? { ...enter(Step.READY, clock.nowMs()), isDrained: true }
-        : { pods: [...pods], hasListedPods: true, ...obstacleOf(obstacle) };
+        : { pods: [...pods], hasListedPods: true, ...blockerOf(blocker) };
     }
     case "uncordon":
       await setCordoned(kubernetes, node, false, signal);

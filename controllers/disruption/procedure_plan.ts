@@ -92,7 +92,7 @@ const REPORTED = [Purpose.REBOOT, Purpose.DRAIN, Purpose.REPAIR];
 /** The fields that begin a step. */
 export function enter(step: Step, nowMs: number): Changes {
   const drain = step === Step.READY ? {} : { isDrained: false };
-  const cleared = { obstacle: "", obstacleCode: "", pods: [], hasListedPods: false };
+  const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
   return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
 }
 
@@ -112,7 +112,7 @@ export function planDisruption(
 
   const isOver = stored.step === Step.UNCORDON;
   // The grant ends with the uncordon. If that fails, the next operation may be the fix.
-  if (isOver && stored.cordoned && stored.obstacle === "") {
+  if (isOver && stored.cordoned && stored.blocker === "") {
     return planRelease(machine, stored, facts);
   }
   const begun = isOver
@@ -209,7 +209,7 @@ function drain(situation: Situation): Move {
   if (wait !== undefined) return wait;
   if (!needsDrain(situation)) return skipDrain(situation);
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
-  if (record.obstacle === "") {
+  if (record.blocker === "") {
     const waiting = call === "drain" ? RemovalReason.DrainingNode("draining the node") : CORDONING;
     return { call, waiting, retryAfterMs: 0 };
   }
@@ -222,10 +222,10 @@ function drain(situation: Situation): Move {
   }
   const waiting = isLate
     ? RemovalReason.DrainTimedOut(
-      `the node cannot be drained: ${record.obstacle}; add capacity or relax the ` +
+      `the node cannot be drained: ${record.blocker}; add capacity or relax the ` +
         `PodDisruptionBudget, or ${advice}`,
     )
-    : storedReason(record.obstacleCode, `draining the node: ${record.obstacle}`);
+    : storedReason(record.blockerCode, `draining the node: ${record.blocker}`);
   return { call, waiting, retryAfterMs: CALL_RETRY_MS };
 }
 
@@ -281,7 +281,7 @@ function reboot(situation: Situation): Move {
     }
     return {
       call: "reboot",
-      waiting: record.obstacle ? storedReason(record.obstacleCode, record.obstacle) : waiting,
+      waiting: record.blocker ? storedReason(record.blockerCode, record.blocker) : waiting,
       retryAfterMs: CALL_RETRY_MS,
     };
   }
@@ -309,7 +309,7 @@ function planRelease(
     // The removal is about to take the grant over.
     return write(machine, record, {});
   }
-  const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.obstacle !== "");
+  const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");
   if (!record.cordoned || !hasNode || isGone) {
     // The record stays until a request to wipe disks has expired or its removal has begun.
     return request?.metadata.phase === "running"
@@ -323,10 +323,10 @@ function planRelease(
   }
   return write(machine, record, {
     call: "uncordon",
-    waiting: record.obstacle === ""
+    waiting: record.blocker === ""
       ? waiting
-      : storedReason(record.obstacleCode, `${waiting.message}: ${record.obstacle}`),
-    retryAfterMs: record.obstacle === "" ? 0 : CALL_RETRY_MS,
+      : storedReason(record.blockerCode, `${waiting.message}: ${record.blocker}`),
+    retryAfterMs: record.blocker === "" ? 0 : CALL_RETRY_MS,
   });
 }
 

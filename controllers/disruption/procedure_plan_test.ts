@@ -25,8 +25,8 @@ type Fields = Exclude<MessageInitShape<typeof MachineDisruption.schema>, { $type
 const ZERO = timestampFromMs(0);
 const LATE = { nowMs: 301_000 };
 const BASIC = { drainMode: "basic" } as const;
-const BLOCKED = { step: Step.DRAIN, obstacle: "a/b", hasListedPods: true };
-const NO_API = { step: Step.INSPECT, obstacle: "No answer" };
+const BLOCKED = { step: Step.DRAIN, blocker: "a/b", hasListedPods: true };
+const NO_API = { step: Step.INSPECT, blocker: "No answer" };
 const REMOVAL = {
   config: fakeResource(ClusterMachineConfigStatus, "m", { removal: { step: RemovalStep.DRAIN } }),
 };

@@ -20,7 +20,7 @@ import {
 } from "../../proto/gen/batuta/membership_pb.ts";
 import type { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
-import type { EtcdMember } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { isMemberAt, memberHex, type Survey, whyIndispensable } from "./survey.ts";
 
 /** A control plane of the cluster, including one that is being removed. */

@@ -7,7 +7,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { EtcdMember, TalosApi } from "../../talos/api.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { isQuorum } from "./quorum.ts";
 

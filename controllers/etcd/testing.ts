@@ -7,7 +7,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { EtcdMember } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 
 /** The target of a machine with a one-letter name. */

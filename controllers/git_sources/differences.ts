@@ -25,7 +25,8 @@ import { managerNameOf, managerOf, withoutManager } from "../../resources/git_so
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
-import { planDeletion, planSync, type TemplateChange } from "../../templates/change_set.ts";
+import { planDeletion, planSync } from "../../templates/change_set.ts";
+import type { TemplateChange } from "../../templates/template_change.ts";
 import {
   type Existing,
   keyOf,

@@ -29,7 +29,7 @@ import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
-import type { TemplateChange } from "../../templates/change_set.ts";
+import type { TemplateChange } from "../../templates/template_change.ts";
 import type { Actor, ChangePort } from "../changes/port.ts";
 import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";

@@ -6,7 +6,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
-import type { TemplateChange } from "../../templates/change_set.ts";
+import type { TemplateChange } from "../../templates/template_change.ts";
 import { type Actor, type ChangePort, MAX_CHANGES } from "../changes/port.ts";
 import type { Difference } from "./differences.ts";
 import { findHolds, type Permission } from "./holds.ts";

@@ -13,7 +13,7 @@
 import type { KubernetesHealth } from "../../kubernetes/api.ts";
 import type { NodeEvidence } from "../../kubernetes/node_evidence.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import type { EtcdMemberStatus } from "../../talos/api.ts";
+import type { EtcdMemberStatus } from "../../talos/etcd_member.ts";
 import type { MachineComponents, StaticPod } from "../../talos/components.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 

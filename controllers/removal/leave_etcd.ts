@@ -13,7 +13,8 @@ import { CodedError } from "../../base/errors.ts";
 import { BlockedError } from "../../cosi/plan.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
-import type { EtcdMember, TalosApi } from "../../talos/api.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { listUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
 import {
   findVoter,

@@ -2,7 +2,7 @@
 
 import { match, strictEqual, throws } from "node:assert/strict";
 import { CodedError, formatError } from "../../base/errors.ts";
-import type { EtcdMember } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { fakeEtcd, fakeMember, fakeTarget } from "../etcd/testing.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";
 import type { EtcdMembership } from "./removal_facts.ts";

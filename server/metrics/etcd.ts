@@ -20,7 +20,8 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import type { EtcdMemberStatus, TalosApi } from "../../talos/api.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { EtcdMemberStatus } from "../../talos/etcd_member.ts";
 import { oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
 
 interface SamplerOptions {

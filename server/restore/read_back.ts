@@ -17,7 +17,8 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import type { EtcdMember, TalosApi } from "../../talos/api.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { EtcdMember } from "../../talos/etcd_member.ts";
 
 /** The Talos API calls that `readBack` needs. */
 export interface ReadBackPorts {

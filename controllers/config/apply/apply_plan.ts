@@ -17,68 +17,41 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { createHash } from "node:crypto";
-import type { Reason } from "../../../base/reason.ts";
-import { type Plan, type Wait, wait, type Write } from "../../../cosi/plan.ts";
+import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import {
   type ConfigTrial,
   ConfigTrialSchema,
   GateState,
-  SlotRequest,
   TrialStep,
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { TalosTarget } from "../../../talos/target.ts";
 import { findDisruptionWait } from "../../disruption/clearance.ts";
-import {
-  findChangeBlocker,
-  findJoinBlocker,
-  isLocked,
-  mayRequestSlot,
-} from "../../rollout/slot_state.ts";
-import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
+import { findChangeBlocker, findJoinBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
+import { type ConfigAction, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
-import type { Admission } from "../../verification/admission.ts";
-import { redactedText } from "./config_text.ts";
 import { findEtcdJoinRisk } from "./etcd_join.ts";
-import { changeOf } from "./last_change.ts";
+import { LOST_MS, planReturn, wasSkippedByRollout } from "./return_plan.ts";
+import { planTrial, trialFailure } from "./trial_plan.ts";
+import { lostConfig } from "./etcd_loss.ts";
 import {
-  isTalosReady,
-  LOST_MS,
-  planReturn,
-  type ReturnFacts,
-  wasSkippedByRollout,
-} from "./return_plan.ts";
-import { planTrial, type TrialAnswer, trialFailure } from "./trial_plan.ts";
-import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { type EtcdLoss, lostConfig } from "./etcd_loss.ts";
+  appliedSpec,
+  type ApplyFacts,
+  applyPermanently,
+  isRefused,
+  newChange,
+  pause,
+  type PendingApply,
+} from "./apply_steps.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
-
-/** The additional inputs of a configuration change. */
-export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
-  readonly maintenance?: Resource<typeof ClusterMaintenance> | undefined;
-  readonly trialAnswer?: TrialAnswer;
-  readonly admission?: Admission;
-  /** Set for a control plane in maintenance mode if no other control plane has etcd data. */
-  readonly etcdLoss?: EtcdLoss | undefined;
-  readonly disruption?: MachineDisruptionSpec | undefined;
-  readonly isPowerCycle?: boolean;
-  /** Set if the change would reboot a control plane that etcd needs, or must return its slot. */
-  readonly quorumRisk?: Reason | undefined;
-  readonly riskHold?: Reason | undefined;
-  /** When this server started. */
-  readonly startedMs?: number;
-}
 
 /** Plans the next configuration step for a machine that is not being removed. */
 export function planApply(
@@ -167,15 +140,6 @@ function needsNewCanary(facts: ApplyFacts): boolean {
     nowMs - instantMs(slot?.since) < LOST_MS;
 }
 
-/** A configuration that may be applied now. */
-interface PendingApply {
-  readonly config: Resource<typeof ClusterMachineConfig>;
-  readonly sha256: string;
-  readonly target: TalosTarget;
-  /** The machine runs in its cluster, and holds a slot. */
-  readonly isRunning: boolean;
-}
-
 function planApplyCall(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
@@ -248,46 +212,6 @@ function prepareReboot(
   if (waiting) return { ...kept(machine, current, { disruptionTicket: ticket }), waiting };
   if (!isRebootUnsent) return undefined;
   return { ...kept(machine, current, { isRebootUnsent: false }), retryAfterMs: 0 };
-}
-
-/** The fields that start a change, and clear those of the previous one. */
-function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
-  return {
-    appliedInBoot: boot,
-    gate: isRunning ? GateState.PENDING : GateState.NONE,
-    returnedSlot: current?.spec.returnedSlot,
-    slotRequest: SlotRequest.NONE,
-    lastChange: undefined,
-    disruptionTicket: current?.spec.disruptionTicket ?? "",
-  };
-}
-
-function applyPermanently(
-  machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts,
-  { config, target, isRunning }: PendingApply,
-  spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
-): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
-  const { current, nowMs } = facts;
-  const previous = {
-    clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
-    redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
-  };
-  const isConfirmation = current?.spec.trial !== undefined;
-  return {
-    kind: "write",
-    labels: machine.metadata.labels,
-    spec: { ...spec, ...newChange(facts, isRunning), lastChange: changeOf(previous, spec, nowMs) },
-    // Without a reboot, no event may trigger the next reconcile.
-    ...(isRunning ? { retryAfterMs: 1_000 } : {}),
-    action: {
-      kind: "apply",
-      target,
-      config: config.spec.data,
-      previous,
-      ...(isConfirmation ? { isConfirmation } : {}),
-    },
-  };
 }
 
 /** The try-mode state and the desired configuration. */
@@ -377,56 +301,4 @@ function afterFailedTrial(
     }),
     retryAfterMs: 0,
   };
-}
-
-function appliedSpec(
-  { metadata: { version }, spec: { data } }: Resource<typeof ClusterMachineConfig>,
-  sha256: string,
-  { status }: ApplyFacts,
-  /** The redacted configuration, if it was already computed. */
-  shown = "",
-) {
-  return {
-    redactedCurrentMachineConfig: shown || redactedText(data),
-    clusterMachineConfigVersion: String(version),
-    clusterMachineConfigSha256: sha256,
-    lastConfigError: "",
-    talosVersion: status?.spec.talosVersion ?? "",
-    schematicId: status?.spec.schematic?.fullId ?? "",
-  };
-}
-
-/** Leaves the machine unchanged, and requests a rollout slot if it needs one. */
-function pause(
-  machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts,
-  waiting: Reason,
-  isReachable = false,
-): Write<typeof ClusterMachineConfigStatus, ConfigAction> | Wait {
-  const { current, live, slotState, boot } = facts;
-  if (current === undefined) return wait(waiting);
-  const { changes, retryAfterMs } = planReturn(current, facts);
-  // If only the reboot call failed, the machine has the configuration, and no later dry run will
-  // report the reboot again.
-  const isRebootPending = current.spec.applyingSha256 && current.spec.preRebootBootId === boot;
-  const request = isTalosReady(live) ? SlotRequest.HEALTHY : SlotRequest.UNHEALTHY;
-  return {
-    ...kept(machine, current, {
-      ...changes,
-      preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
-      ...isLocked(slotState) && current.spec.isRebootUnsent && { disruptionTicket: "" },
-      slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
-    }),
-    waiting,
-    ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
-  };
-}
-
-/** Whether the machine has rejected this version of the configuration. */
-function isRefused(
-  { spec }: Resource<typeof ClusterMachineConfigStatus>,
-  { metadata }: Resource<typeof ClusterMachineConfig>,
-): boolean {
-  return spec.lastConfigError !== "" &&
-    spec.clusterMachineConfigVersion === String(metadata.version);
 }

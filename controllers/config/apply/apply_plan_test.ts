@@ -18,7 +18,8 @@ import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isAddedField } from "../../../resources/yaml_spec.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
-import { type ApplyFacts, planApply } from "./apply_plan.ts";
+import { planApply } from "./apply_plan.ts";
+import type { ApplyFacts } from "./apply_steps.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const DATA = new TextEncoder().encode("version: v1alpha1\n");

@@ -55,7 +55,8 @@ import { findQuorumRisk, QUORUM_SOURCES } from "../../rollout/quorum_recheck.ts"
 import { findChangeBlocker, SLOT_STATE } from "../../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
-import { type ApplyFacts, isSlotOutdated, planApply } from "./apply_plan.ts";
+import { isSlotOutdated, planApply } from "./apply_plan.ts";
+import type { ApplyFacts } from "./apply_steps.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "../config_facts.ts";
 import { documentsOf } from "./config_text.ts";
 import { DISK_SELECTION_INPUTS } from "../install/install_disk_selection.ts";

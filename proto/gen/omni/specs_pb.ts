@@ -8040,7 +8040,7 @@ export type UpgradeRolloutSpec = Message<"specs.UpgradeRolloutSpec"> & {
   heldByCode: string;
 
   /**
-   * Identifies one run of the health checks.
+   * Only earlier releases have set it.
    *
    * @generated from field: optional string check_round = 1003;
    */

@@ -34,7 +34,7 @@ import { isLimited } from "../../../resources/cluster/disruption_budget.ts";
 import {
   type DisruptionPolicy,
   readDisruptionPolicy,
-} from "../../../resources/cluster/disruption_policy.ts";
+} from "../../../controllers/disruption/policy.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;

@@ -17,7 +17,7 @@ import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disrupti
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
-import { readDisruptionPolicy } from "../../../resources/cluster/disruption_policy.ts";
+import { readDisruptionPolicy } from "../../../controllers/disruption/policy.ts";
 import {
   HEALTH_CHECK_PRESETS,
   pathOfCheck,

@@ -9,7 +9,7 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
-import type { EtcdMember } from "../../../talos/api.ts";
+import type { EtcdMember } from "../../../talos/etcd_member.ts";
 
 /** A member, and whether its process runs. */
 export interface Member extends Omit<EtcdMember, "isLearner"> {

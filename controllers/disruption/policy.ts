@@ -3,14 +3,18 @@
 /** Reads from the state how a cluster's machines are taken down. @module */
 
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../labels.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../risk/risk.ts";
-import { Cluster } from "./cluster.ts";
-import { type DisruptionBudget, disruptionBudgetOf, drainModeOf } from "./disruption_budget.ts";
-import { MachineSet } from "./machine_set.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
-import { type Settings, settingsOf } from "./settings.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import {
+  type DisruptionBudget,
+  disruptionBudgetOf,
+  drainModeOf,
+} from "../../resources/cluster/disruption_budget.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { type Settings, settingsOf } from "../../resources/cluster/settings.ts";
 
 /** The settings that decide how a machine is taken down, with the server's defaults. */
 export interface DisruptionPolicy {

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The status writes that permanent changes and try mode share. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import { type Wait, wait, type Write } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { isLocked, mayRequestSlot } from "../../rollout/slot_state.ts";
+import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
+import type { Admission } from "../../verification/admission.ts";
+import { redactedText } from "./config_text.ts";
+import { changeOf } from "./last_change.ts";
+import { isTalosReady, planReturn, type ReturnFacts } from "./return_plan.ts";
+import type { TrialAnswer } from "./trial_plan.ts";
+import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { EtcdLoss } from "./etcd_loss.ts";
+
+/** The additional inputs of a configuration change. */
+export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
+  readonly maintenance?: Resource<typeof ClusterMaintenance> | undefined;
+  readonly trialAnswer?: TrialAnswer;
+  readonly admission?: Admission;
+  /** Set for a control plane in maintenance mode if no other control plane has etcd data. */
+  readonly etcdLoss?: EtcdLoss | undefined;
+  readonly disruption?: MachineDisruptionSpec | undefined;
+  readonly isPowerCycle?: boolean;
+  /** Set if the change would reboot a control plane that etcd needs, or must return its slot. */
+  readonly quorumRisk?: Reason | undefined;
+  readonly riskHold?: Reason | undefined;
+  /** When this server started. */
+  readonly startedMs?: number;
+}
+
+/** A configuration that may be applied now. */
+export interface PendingApply {
+  readonly config: Resource<typeof ClusterMachineConfig>;
+  readonly sha256: string;
+  readonly target: TalosTarget;
+  /** The machine runs in its cluster, and holds a slot. */
+  readonly isRunning: boolean;
+}
+
+/** The fields that start a change, and clear those of the previous one. */
+export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
+  return {
+    appliedInBoot: boot,
+    gate: isRunning ? GateState.PENDING : GateState.NONE,
+    returnedSlot: current?.spec.returnedSlot,
+    slotRequest: SlotRequest.NONE,
+    lastChange: undefined,
+    disruptionTicket: current?.spec.disruptionTicket ?? "",
+  };
+}
+
+export function applyPermanently(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  { config, target, isRunning }: PendingApply,
+  spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { current, nowMs } = facts;
+  const previous = {
+    clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
+    redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
+  };
+  const isConfirmation = current?.spec.trial !== undefined;
+  return {
+    kind: "write",
+    labels: machine.metadata.labels,
+    spec: { ...spec, ...newChange(facts, isRunning), lastChange: changeOf(previous, spec, nowMs) },
+    // Without a reboot, no event may trigger the next reconcile.
+    ...(isRunning ? { retryAfterMs: 1_000 } : {}),
+    action: {
+      kind: "apply",
+      target,
+      config: config.spec.data,
+      previous,
+      ...(isConfirmation ? { isConfirmation } : {}),
+    },
+  };
+}
+
+export function appliedSpec(
+  { metadata: { version }, spec: { data } }: Resource<typeof ClusterMachineConfig>,
+  sha256: string,
+  { status }: ApplyFacts,
+  /** The redacted configuration, if it was already computed. */
+  shown = "",
+) {
+  return {
+    redactedCurrentMachineConfig: shown || redactedText(data),
+    clusterMachineConfigVersion: String(version),
+    clusterMachineConfigSha256: sha256,
+    lastConfigError: "",
+    talosVersion: status?.spec.talosVersion ?? "",
+    schematicId: status?.spec.schematic?.fullId ?? "",
+  };
+}
+
+/** Leaves the machine unchanged, and requests a rollout slot if it needs one. */
+export function pause(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  waiting: Reason,
+  isReachable = false,
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> | Wait {
+  const { current, live, slotState, boot } = facts;
+  if (current === undefined) return wait(waiting);
+  const { changes, retryAfterMs } = planReturn(current, facts);
+  // If only the reboot call failed, the machine has the configuration, and no later dry run will
+  // report the reboot again.
+  const isRebootPending = current.spec.applyingSha256 && current.spec.preRebootBootId === boot;
+  const request = isTalosReady(live) ? SlotRequest.HEALTHY : SlotRequest.UNHEALTHY;
+  return {
+    ...kept(machine, current, {
+      ...changes,
+      preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
+      ...isLocked(slotState) && current.spec.isRebootUnsent && { disruptionTicket: "" },
+      slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
+    }),
+    waiting,
+    ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+  };
+}
+
+/** Whether the machine has rejected this version of the configuration. */
+export function isRefused(
+  { spec }: Resource<typeof ClusterMachineConfigStatus>,
+  { metadata }: Resource<typeof ClusterMachineConfig>,
+): boolean {
+  return spec.lastConfigError !== "" &&
+    spec.clusterMachineConfigVersion === String(metadata.version);
+}

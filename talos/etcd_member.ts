@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The replies of a machine about etcd. @module */
+
+/** A member of a cluster's etcd, as a machine sees it. */
+export interface EtcdMember {
+  readonly id: bigint;
+  readonly hostname: string;
+  readonly isLearner: boolean;
+  readonly peerUrls: readonly string[];
+}
+
+/** The status of a machine's own etcd member. */
+export interface EtcdMemberStatus {
+  readonly memberId: bigint;
+  /** The member ID of the leader, or 0 without quorum. */
+  readonly leader: bigint;
+  readonly isLearner: boolean;
+  /** Alarms and other errors that etcd reports. */
+  readonly errors: readonly string[];
+  /** The size of the database file, which counts against etcd's quota. */
+  readonly databaseBytes?: number;
+}
