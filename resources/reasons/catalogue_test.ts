@@ -31,7 +31,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
-    RebootInProgress
+    RebootInProgress HelmHookRunning
     WaitingForCanary WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
@@ -53,6 +53,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
+    AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue

@@ -156,6 +156,7 @@ export class EtcdWorld {
     },
     verify: async ({ uuid }, name) => ({
       ...await this.#get(name),
+      content: undefined,
       uuid,
       cluster: "",
       versions: { talos: "", kubernetes: "", etcd: "" },
