@@ -203,6 +203,9 @@ function questionOf(
   if (
     !hasChanged(facts) || !cluster || !contract || !status?.spec.schematic || joinArgs.length === 0
   ) return undefined;
+  // Until it has reported both, an adopted machine would seem to need a new image.
+  const isReported = Boolean(systemDiskOf(status)) && status.spec.talosVersion !== "";
+  if (isImporting(cluster.metadata) && !isReported) return undefined;
   const version = cluster.spec.talosVersion;
   const talos = offered === undefined ? version : talosOf(offered);
   const { original, earlier } = historyOf(facts);

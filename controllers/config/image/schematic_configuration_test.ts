@@ -9,6 +9,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
+  ANNOTATION_IMPORT_IN_PROGRESS,
   ANNOTATION_SCHEMATIC_ERROR,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -351,4 +352,21 @@ Deno.test("the installed image gets the site's CA and proxy if the machine boote
     namesFor("talos.config.inline=private", "talos.environment=https_proxy=http://private"),
     ["talos.environment=https_proxy", "talos.config.inline"],
   );
+});
+
+Deno.test("an adopted machine keeps its image, in whichever order it reports its facts", async () => {
+  const { talosVersion, hardware } = INSTALLED;
+  for (const first of [{ talosVersion }, { hardware }]) {
+    await using harness = await startWith(fakeFactory(), BOARD, { schematic: undefined });
+    await harness.update(Cluster, "c", { talosVersion: "1.12.11" }, {
+      annotations: { [ANNOTATION_IMPORT_IN_PROGRESS]: "" },
+    });
+    await harness.create(ClusterConfigVersion, "c", { version: "v1.12" });
+    await harness.create(ExtensionsConfiguration, "all", { extensions: ["i915"] }, IN_CLUSTER);
+    for (const status of [first, INSTALLED]) {
+      await harness.update(MachineStatus, ID, { schematic: { fullId: RUNNING }, ...status });
+      await harness.settled();
+    }
+    strictEqual(await decision(harness), "a 1.12.11");
+  }
 });
