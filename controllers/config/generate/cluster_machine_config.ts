@@ -12,7 +12,7 @@
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type FactsOf, one, parent, siblings } from "../../../cosi/inputs.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { talosMinor } from "../../../lang/version.ts";
@@ -36,6 +36,7 @@ import {
 } from "../../../resources/config/machine_assignment.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
+  ANNOTATION_HOSTNAME_PATTERN,
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -284,9 +285,22 @@ function generate(
   const applied = apply(base, all, initialVersion !== "");
   const merged = install.hasPodAdmin ? withPodAdmin(applied) : applied;
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
+  checkHostname(patched);
   const { components } = machine.spec;
   const text = components === undefined ? patched : withVersions(patched, components);
   // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
   const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
   return completeConfig(text, values, isNewer ? install.upgradedTo : version.spec.version);
+}
+
+/** A patch may be written before its pattern, and Talos accepts the reference itself as a name. */
+function checkHostname(config: string): void {
+  if (!config.includes("$(machine:")) return;
+  const { hostname } = configFacts(parseDocuments(config));
+  if (!hostname?.includes("$(machine:")) return;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot generate configuration: the host name ${JSON.stringify(hostname)} has a variable ` +
+      `without a value; annotate the machine set with ${ANNOTATION_HOSTNAME_PATTERN}`,
+  );
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { parseDocument } from "yaml";
 import { messageOf } from "../../../base/reason.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
@@ -199,4 +199,16 @@ Deno.test("planClusterMachineConfig() waits for a secret, and never quotes an in
     .map((plan) => plan.kind === "write" ? plan.spec.generationError ?? "" : plan.kind);
   strictEqual(errors[0], "");
   ok(errors[1]?.includes("value of a secret") && !errors[1].includes("zq9"), String(errors[1]));
+});
+
+Deno.test("planClusterMachineConfig() names no machine after a variable that has no pattern", async () => {
+  const plan = await planWorker({
+    patches: fakeResource(ClusterMachineConfigPatch, ID, {
+      patches: ["machine: {network: {hostname: $(machine:hostname)}}"],
+      patchIds: ["name"],
+    }),
+  });
+  const { generationError = "", hostname } = plan.kind === "write" ? plan.spec : {};
+  match(generationError, /hostname-pattern.*config patch "name"/);
+  strictEqual(hostname, undefined);
 });
