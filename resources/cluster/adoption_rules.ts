@@ -12,6 +12,7 @@ import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMPORT_IN_PROGRESS,
+  ANNOTATION_RESTORE_FROM,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_INFRA_PROVIDER_ID,
@@ -19,10 +20,10 @@ import {
 import { Machine } from "../machine/machine.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { annotationField, type Rule, type RuleContext } from "../rules.ts";
-import { hasPodAdmin, isDetaching, isImporting } from "./adoption.ts";
+import { isDetaching, isImporting } from "./adoption.ts";
 import { ClusterImportStatus } from "./cluster_import_status.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
-import { SETTINGS } from "./settings.ts";
+import { SETTINGS, settingsOf } from "./settings.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 
@@ -44,7 +45,9 @@ export const checkAdoptionAnnotations: ClusterRule = ({ metadata, spec, stored }
     }
   }
   // Whoever adopts a cluster has its secrets already. Any other Operator would gain them.
-  if (hasPodAdmin(metadata) && !hasPodAdmin(stored?.metadata) && !isImporting(metadata)) {
+  const keeps = (cluster: Metadata) => settingsOf(cluster).podAdmin === "keep";
+  const isAdopted = isImporting(metadata) && !has(metadata, ANNOTATION_RESTORE_FROM);
+  if (keeps(metadata) && !(stored ? keeps(stored.metadata) : isAdopted)) {
     const rule = 'can be set to "keep" only by an adoption, because os:admin reads all secrets';
     refuse(annotationField(SETTINGS.podAdmin.key), rule);
   }

@@ -5,8 +5,9 @@
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
+import { ANNOTATION_RESTORE_FROM } from "../../resources/labels.ts";
 import { annotationField } from "../../resources/rules.ts";
-import { type Case, of, testRules, VERSIONS, WORKER } from "./testing_rules.ts";
+import { type Case, IMPORTING, of, testRules, VERSIONS, WORKER } from "./testing_rules.ts";
 
 function setting(id: string, name: keyof typeof SETTINGS, value: string, isValid: boolean): Case {
   const { key } = SETTINGS[name];
@@ -18,6 +19,11 @@ function setting(id: string, name: keyof typeof SETTINGS, value: string, isValid
   return id === "a-workers"
     ? of({ ...change, type: MachineSet, verb: "update", labels: WORKER })
     : of({ ...change, type: Cluster, verb: id === "new" ? "create" : "update", spec: VERSIONS });
+}
+
+function podAdminOfImport(id: string, value: string, isValid: boolean, more = {}): Case {
+  const one = setting(id, "podAdmin", value, isValid);
+  return { ...one, annotations: { ...IMPORTING, ...one.annotations, ...more } };
 }
 
 testRules([
@@ -38,6 +44,12 @@ testRules([
   setting("new", "podAdmin", "keep", false),
   setting("a", "podAdmin", "keep", false),
   setting("a", "podAdmin", "remove", true),
+  podAdminOfImport("new", "keep", true),
+  podAdminOfImport("new", "keep", false, { [ANNOTATION_RESTORE_FROM]: "deleted" }),
+  podAdminOfImport("keeping", "keep", true),
+  podAdminOfImport("keeping", "remove", true),
+  podAdminOfImport("importing", "keep", false),
+  podAdminOfImport("removing", "keep", false),
   setting("a-workers", "overlay", "options:\r\n  configTxt: a=1\r\n", true),
   setting("a-workers", "overlay", "rpi_generic", false),
   setting("a-workers", "overlay", "name: rpi_generic", false),

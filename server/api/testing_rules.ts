@@ -25,6 +25,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ANNOTATION_IMPORT_IN_PROGRESS } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
@@ -55,6 +56,7 @@ export const LEGACY_NAME = "-прод";
 export const BALANCER = "https://[fdae::1]:10000";
 export const OWN_ENDPOINT = "https://192.0.2.10:6443";
 export const LOCKED = { "omni.sidero.dev/cluster-locked": "" };
+export const IMPORTING = { ...LOCKED, [ANNOTATION_IMPORT_IN_PROGRESS]: "" };
 
 /**
  * A client's request, and the fields that the validation error must name; none if it is accepted.
@@ -112,6 +114,9 @@ async function fill(state: StateCore): Promise<void> {
   await put(ClusterMachine, MACHINE, {}, CP_NODE);
   await put(Cluster, "empty", VERSIONS);
   await put(ClusterConfigVersion, "empty", { version: "v1.12.10" });
+  await put(Cluster, "importing", VERSIONS, {}, IMPORTING);
+  await put(Cluster, "removing", VERSIONS, {}, { ...IMPORTING, [SETTINGS.podAdmin.key]: "remove" });
+  await put(Cluster, "keeping", VERSIONS, {}, { ...IMPORTING, [SETTINGS.podAdmin.key]: "keep" });
   await put(Cluster, "raised", VERSIONS);
   await put(ClusterConfigVersion, "raised", { version: "v1.12", initialVersion: "v1.10" });
   await put(Cluster, "behind", VERSIONS);
