@@ -90,7 +90,7 @@ async function localKeys({ state }: Config, configPath: string): Promise<StateKe
 /** Nothing is replaced before the state is restored, which fails while a server uses it. */
 async function restoreServer(backup: OpenedBackup, options: RestoreOptions): Promise<void> {
   const { source, host, createdMs, head } = backup;
-  const { createMissing, keyPathOf, planFiles, replaceDiffering } = await import(
+  const { createMissing, keyPathOf, planFiles, refuseOtherServer, replaceDiffering } = await import(
     "../server/restore/restore_files.ts"
   );
   const { parseConfig } = await import("../server/config/parse_config.ts");
@@ -104,6 +104,7 @@ async function restoreServer(backup: OpenedBackup, options: RestoreOptions): Pro
   const config = isFromBackup ? parseConfig(head.configuration) : await readConfig(configPath);
   keepPermissions(permissionsToRotate(config));
   const destination = { config, configPath, isFromBackup };
+  if (isFromBackup && !options.replaceConfig) refuseOtherServer(destination);
   const files = planFiles(head, destination);
   for (const line of await createMissing(files, config)) console.log(line);
   const advice = await restoreResources(backup, destination);
@@ -140,7 +141,8 @@ async function restoreResources(
   const directory = await Deno.makeTempDir();
   try {
     await writeBackupDirectory(backup, files.kind, keys, directory);
-    return (await replaceState(files, keys, directory, "every record was read")).advice;
+    const note = `the state is in ${resolve(files.path)}`;
+    return (await replaceState(files, keys, directory, note)).advice;
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

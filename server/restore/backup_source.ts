@@ -21,6 +21,8 @@ export interface Candidate {
   readonly source: string;
   /** The source of the backup before it. */
   readonly previous: string | undefined;
+  /** If this one is dated in the future and was not named: the newest source that is not. */
+  readonly rival?: string | undefined;
   readonly store: Store;
   readonly path: string;
 }
@@ -34,6 +36,9 @@ export interface OpenedBackup {
   readonly head: BackupHead;
   readonly resources: readonly RawResource[];
 }
+
+/** How far the clocks of two hosts may differ. */
+const CLOCK_SKEW_MS = 10 * 60_000;
 
 const SERVER_PATH = new RegExp(
   `^(.*?)(?:/${SERVERS_FOLDER}(?:/([0-9a-f]{16})(?:/([0-9A-F]{16}\\.snapshot))?)?)?/*$`,
@@ -85,13 +90,16 @@ async function findIn(
   const found: Candidate[] = [];
   for (const each of id === undefined ? await store.listFolders(SERVERS_FOLDER, signal) : [id]) {
     const folder = `${SERVERS_FOLDER}/${each}`;
-    const paths = (await listBackups(store, folder, signal)).map(({ name }) => `${folder}/${name}`);
+    const all = await listBackups(store, folder, signal);
+    const paths = all.map(({ name }) => `${folder}/${name}`);
+    const past = all.findIndex(({ createdMs }) => createdMs <= Date.now() + CLOCK_SKEW_MS);
     const at = name === undefined ? 0 : paths.indexOf(`${folder}/${name}`);
     const [path, previous] = [paths[at], paths[at + 1]];
     if (path === undefined) continue;
     found.push({
       source: `${prefix}/${path}`,
       previous: previous && `${prefix}/${previous}`,
+      rival: name === undefined && past > 0 ? `${prefix}/${paths[past]}` : undefined,
       store,
       path,
     });
@@ -146,6 +154,15 @@ export async function openServerBackup(
     );
     const text = `The key opens the backups of several servers; name one of: ${lines.join(", ")}`;
     throw new CodedError("failedPrecondition", text);
+  }
+  const rival = candidates.find(({ source }) => source === only.source)?.rival;
+  if (rival !== undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot tell which backup is the newest: ${only.source} is dated in the future, ${
+        new Date(only.createdMs).toISOString()
+      }. Name it if this host's clock is wrong, or else ${rival}`,
+    );
   }
   readFormat(Uint8Array.of(only.head.stateFormat), `the backup ${only.source}`);
   return only;

@@ -42,13 +42,18 @@ export function keyPathOf({ config, configPath }: Destination, index: number): s
   return file ?? join(dirname(configPath), name);
 }
 
-/** Lists the files to write. The configuration is last. */
+/**
+ * Lists the files to write. The configuration is last.
+ *
+ * A file that the configuration names is only created. One that exists may be a renewed certificate,
+ * or belong to the whole host, as the system's CA bundle does.
+ */
 export function planFiles(head: BackupHead, destination: Destination): PlannedFile[] {
   const { config, configPath, isFromBackup: replaces } = destination;
   const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
   const named = hostFilesOf(config).flatMap(({ name, path }) => {
     const content = head.files.find((file) => file.name === name)?.content;
-    return content ? [{ path, content, replaces: replaces || CA_FILES.includes(name) }] : [];
+    return content ? [{ path, content, replaces: CA_FILES.includes(name) }] : [];
   });
   const keys = [config.state.key, ...config.state.key.previous].flatMap(({ file }, index) => {
     const key = head.stateKeys[index];
@@ -60,11 +65,29 @@ export function planFiles(head: BackupHead, destination: Destination): PlannedFi
   return [...named, ...keys, ...own];
 }
 
+function stateFileOf({ state }: Config): string {
+  return { sqlite: state.sqlite.path, kv: state.kv.path, etcd: "", memory: "" }[state.kind];
+}
+
+/**
+ * A missing configuration file does not prove that the host is new: the owner may expect a copy in
+ * another directory.
+ *
+ * @throws CodedError `failedPrecondition` if the backup's configuration leads to an existing state.
+ */
+export function refuseOtherServer({ config, configPath }: Destination): void {
+  const path = stateFileOf(config);
+  if (!existsSync(path)) return;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot restore: the backup's configuration keeps the state in "${path}", which exists. To ` +
+      `replace it, pass --replace-config. To restore to other paths, write "${configPath}" first`,
+  );
+}
+
 /** The directories that a server expects to exist. */
 function directoriesOf(config: Config): string[] {
-  const { state, machineStore, auditPath } = config;
-  const stateFile = { sqlite: state.sqlite.path, kv: state.kv.path, etcd: "", memory: "" };
-  const files = [stateFile[state.kind], machineStore.path, auditPath];
+  const files = [stateFileOf(config), config.machineStore.path, config.auditPath];
   const directories = files.filter((path) => path !== "" && path !== ":memory:").map(dirname);
   return [...directories, apiDirectoryOf(config)];
 }
@@ -93,8 +116,13 @@ async function makeDirectory(path: string, config: Config): Promise<void> {
 async function write({ path, content, isForRoot }: PlannedFile, config: Config): Promise<void> {
   try {
     await makeDirectory(dirname(path), config);
+    const old = statSync(path, { throwIfNoEntry: false });
     await writeAtomically(path, ReadableStream.from([content]));
-    if (!isForRoot) await giveToServer(path, config);
+    if (old !== undefined) {
+      const own = statSync(path);
+      if (own.uid === 0) await Deno.chown(path, old.uid, old.gid);
+      await Deno.chmod(path, old.mode & 0o777);
+    } else if (!isForRoot) await giveToServer(path, config);
   } catch (cause) {
     throw new CodedError("failedPrecondition", `Cannot restore the file "${path}"`, { cause });
   }
@@ -120,16 +148,23 @@ export async function createMissing(
   return lines;
 }
 
-/** Replaces the files that differ, and returns a line for each. */
+/** Returns a line for each file that differs. A replaced file keeps its owner and its mode. */
 export async function replaceDiffering(
   files: readonly PlannedFile[],
   config: Config,
 ): Promise<string[]> {
   const suffix = `.replaced-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
   const lines: string[] = [];
-  for (const file of files.filter(({ replaces }) => replaces)) {
-    const present = await ifExists(Deno.readFile(file.path));
+  for (const file of files) {
+    // A file that stays need not be readable for this command.
+    const present = await ifExists(Deno.readFile(file.path)).catch((error) => {
+      if (file.replaces) throw error;
+    });
     if (present === undefined || isSameBytes(present, file.content)) continue;
+    if (!file.replaces) {
+      lines.push(`Kept ${file.path}, which differs from the backup's`);
+      continue;
+    }
     await writeAtomically(file.path + suffix, ReadableStream.from([present]));
     await write(file, config);
     lines.push(`Replaced ${file.path}; the previous file is kept as ${file.path}${suffix}`);
