@@ -12,7 +12,7 @@ import { usageError } from "./usage.ts";
 export function configureCommand(): Command {
   return new Command("configure")
     .description("set keys in the server's configuration file, and keep its comments")
-    .argument("<key=value...>", "keys with dots, such as risks.canaryReboots=true")
+    .argument("<key=value...>", "keys with dots, such as risks.canaryReboots=true; a list is [a,b]")
     .requiredOption("--config <file>", "server configuration file")
     .action(configure);
 }
@@ -21,6 +21,13 @@ function parseAssignment(word: string): [string, unknown] {
   const [, key, text = ""] = /^([a-z]\w*(?:\.\w+)*)=(.+)$/is.exec(word) ?? [];
   // The word may be a secret.
   if (key === undefined) throw usageError("Each argument must have the form key=value");
+  const items = /^\[(.*)\]$/s.exec(text.trim())?.[1]?.split(",");
+  if (items) {
+    return [
+      key,
+      items.map((item) => item.trim().replace(/^(["'])(.*)\1$/s, "$2")).filter(Boolean),
+    ];
+  }
   return [key, /^(?:true|false|0|[1-9]\d{0,14})$/.test(text) ? JSON.parse(text) : text];
 }
 

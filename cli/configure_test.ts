@@ -11,6 +11,8 @@ talosVersions: [{version: "1.12.11", kubernetes: ["1.34.1"]}]
 risks:
 `;
 
+const KEYS = ["q", "p"].map((letter) => `age1${letter.repeat(58)}`);
+
 Deno.test("configure() keeps comments and the mode, and writes only a valid result", async () => {
   const { parseConfig } = await import("../server/config/parse_config.ts");
   const home = await Deno.makeTempDir();
@@ -36,6 +38,7 @@ Deno.test("configure() keeps comments and the mode, and writes only a valid resu
       "risks.canaryReboots=true",
       "serverBackup.interval=1h",
       "etcdBackup.keep.last=3",
+      `serverBackup.recoveryKeys=[${KEYS[0]}, "${KEYS[1]}",]`,
     ], { config });
     const written = await Deno.readTextFile(config);
     match(written, /^# Machines join here/);
@@ -45,6 +48,7 @@ Deno.test("configure() keeps comments and the mode, and writes only a valid resu
       3_600_000,
       3,
     ]);
+    deepStrictEqual(serverBackup.recoveryKeys, KEYS);
     strictEqual(((await Deno.stat(config)).mode ?? 0) & 0o777, 0o640);
   } finally {
     await Deno.remove(home, { recursive: true });

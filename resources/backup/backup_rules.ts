@@ -149,7 +149,7 @@ const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = (
   if (kindOfStore(context) === "local" && !prefersS3) {
     refuse(
       "the S3 bucket",
-      "would have no effect while etcdBackup.folder is set in the server configuration; set etcdBackup.preferS3: true there",
+      "would have no effect while etcdBackup.folder is set in the server configuration; set etcdBackup.preferS3: true there, and restart the server",
     );
   }
   if (!/^\w[\w.-]{1,254}$/.test(spec.bucket.trim())) {

@@ -21,7 +21,12 @@ import {
 } from "./cluster_checks.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
-import { checkNotifications, checkServerBackups, checkSettings } from "./server_checks.ts";
+import {
+  checkNotifications,
+  checkRecoveryKeys,
+  checkServerBackups,
+  checkSettings,
+} from "./server_checks.ts";
 import { createVersionCheck } from "./version_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
@@ -29,6 +34,7 @@ const SERVER_CHECKS = [
   ["the server's backups", ServerBackupStatus, checkServerBackups],
   ["notification targets", NotificationTarget, checkNotifications],
   ["the server's configuration", EtcdBackupS3Config, checkSettings],
+  ["recovery keys", EtcdBackupS3Config, checkRecoveryKeys],
 ] as const;
 
 /** A check that the caller's role does not allow is named, and never counts as passed. */

@@ -35,7 +35,7 @@ async function setUp() {
     diagnose({ ...facts, expiries: () => [], readsAll: () => true, ...more });
   const find = async (code: string, more: Partial<DoctorFacts> = {}) =>
     (await run(more)).findings.filter((finding) => finding.code === code);
-  return { state, run, find };
+  return { state, config, run, find };
 }
 
 Deno.test("diagnose() reports each recommended setting, but only to those who may know", async () => {
@@ -66,6 +66,23 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   ok(findings.length > 0 && findings.every(({ cluster }) => cluster === "prod"));
   ok(!JSON.stringify(findings).includes("/a b"));
   match(skipped.join(), /server's backups.*notification.*configuration/);
+});
+
+Deno.test("diagnose() reports a recovery key that does not open the server's backups", async () => {
+  const { config, find } = await setUp();
+  const recoveryKeys = ["age1a", "age1b"];
+  const commandsWith = async (own: readonly string[]) =>
+    (await find("RecommendedSettingOff", {
+      config: {
+        ...config,
+        etcdBackup: { ...config.etcdBackup, recoveryKeys },
+        serverBackup: { ...config.serverBackup, recoveryKeys: own },
+      },
+    })).flatMap(({ commands }) => commands).filter((command) => command.includes("recoveryKeys"));
+  deepStrictEqual(await commandsWith([]), [
+    "batuta configure --config '/a b/batuta.yaml' 'serverBackup.recoveryKeys=[age1a,age1b]'",
+  ]);
+  deepStrictEqual(await commandsWith(["age1c"]), []);
 });
 
 Deno.test("diagnose() finds a machine that has already lost the key of its volume", async () => {

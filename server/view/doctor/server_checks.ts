@@ -71,6 +71,19 @@ export function checkNotifications({ state }: DoctorFacts): Finding[] {
   })];
 }
 
+/** The owner of a recovery key from an older `batuta init` would expect it to restore the server. */
+export function checkRecoveryKeys({ config, configPath }: DoctorFacts): Finding[] {
+  const keys = config.etcdBackup.recoveryKeys;
+  if (keys.length === 0 || config.serverBackup.recoveryKeys.length > 0) return [];
+  const message = "the recovery key does not open the server's backups; only the state key does";
+  return [findingOf(DoctorReason.RecommendedSettingOff(message), {
+    nextStep:
+      "Keep a copy of the state key outside this host. Or, if the owners of these keys may " +
+      "read the secrets of all clusters, set them for the server too and restart it.",
+    commands: [configureCommand(configPath, "serverBackup.recoveryKeys", `[${keys.join(",")}]`)],
+  })];
+}
+
 /** Compares the running configuration with that of a new server. */
 export function checkSettings({ config, configPath }: DoctorFacts): Finding[] {
   return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect, needsInternet }) => {
