@@ -51,6 +51,11 @@ interface Declaration<
    */
   readonly plansTeardown?: boolean;
   /**
+   * With `plansTeardown`: whether work may also start after the teardown has begun, when no finalizer
+   * can be added; false by default. Another controller must keep the primary meanwhile.
+   */
+  readonly joinsTeardown?: boolean;
+  /**
    * Whether stored items are reconciled at once after a start, also while the initial resync of
    * other controllers is postponed. Needed if a restart invalidates the output, undoes `act`, or
    * changes an input that comes from the server's config file. True by default only for ephemeral

@@ -120,6 +120,8 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
     inputs: { ...INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
     output: MachineDisruption,
     plansTeardown: true,
+    // A removal starts its disruption in the teardown, and keeps the machine until it is done.
+    joinsTeardown: true,
     concurrency: CONCURRENCY,
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;

@@ -32,6 +32,7 @@ export interface DerivingController {
   readonly concurrency: number;
   readonly keepsPrimary: boolean;
   readonly plansTeardown: boolean;
+  readonly joinsTeardown?: boolean;
   readonly isEager: boolean;
   readonly actTimeoutMs: number;
   readonly debounceMs?: number | undefined;

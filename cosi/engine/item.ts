@@ -99,9 +99,10 @@ class Run {
     const primary = decoded(controller.primary, raw);
     const isHeld = raw.metadata.finalizers.includes(controller.name);
     const inputs = controller.mapped.some(({ held }) => held) ? await this.#heldInputs() : [];
+    const isJoining = controller.joinsTeardown === true && raw.metadata.phase === "tearingDown";
     if ([raw, ...inputs].some(({ metadata }) => metadata.phase === "tearingDown")) {
       // Without the finalizer, the primary may be deleted at any moment, so no new work starts.
-      const mayPlan = controller.plansTeardown && (isHeld || !controller.keepsPrimary);
+      const mayPlan = controller.plansTeardown && (isHeld || isJoining || !controller.keepsPrimary);
       if (!mayPlan) return await this.#release(raw, primary);
     }
     const facts = await this.#gather(primary);
@@ -115,7 +116,7 @@ class Run {
         return { declined: plan.reason };
       }
       case "write":
-        await this.#hold(controller.keepsPrimary ? [...inputs, raw] : inputs);
+        await this.#hold(controller.keepsPrimary && !isJoining ? [...inputs, raw] : inputs);
         return await this.#write(primary, facts, plan);
     }
   }
