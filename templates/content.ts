@@ -19,6 +19,8 @@ export interface ChartRequest extends HelmChart {
   readonly kubernetesVersion: string;
   /** YAML texts; later ones override earlier ones. */
   readonly valueTexts: readonly string[];
+  /** The values are decrypted, so no message of `helm` may be printed. */
+  readonly hasSecrets?: boolean;
 }
 
 /** Access to everything that a template names. A failure is a `CodedError`, and becomes a fault. */
@@ -181,7 +183,8 @@ class ContentReader {
     if (fromFile === undefined || faults.hasFaults(helm)) return;
     if (isSops(values)) return faults.refuse(helm, "values", INLINE_SOPS);
     const request = { ...defaults, ...helm } as ChartRequest;
-    const render = (first: string) => renderChart({ ...request, valueTexts: [first, values] });
+    const render = (first: string, hasSecrets = false) =>
+      renderChart({ ...request, valueTexts: [first, values], hasSecrets });
     const content = await this.#attempt(
       item,
       "helm",
@@ -198,11 +201,11 @@ class ContentReader {
     encrypted: string,
     path: string,
     release: string,
-    render: (values: string) => Promise<string>,
+    render: (values: string, hasSecrets?: boolean) => Promise<string>,
   ): Promise<Sealed> {
     const { file, text } = await this.#decrypt(encrypted, path, "values");
     const blank = await render(text);
-    const real = await render(writeSops(file)).catch(() => {
+    const real = await render(writeSops(file), true).catch(() => {
       const problem = `the chart fails with the values that SOPS has encrypted in "${path}"`;
       throw new CodedError(
         "invalidArgument",

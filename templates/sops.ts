@@ -64,7 +64,7 @@ function identitiesOf(documents: readonly YamlNode[]): Map<YamlNode, string> {
  * @throws CodedError `invalidArgument` for a value that cannot be a secret.
  */
 export function sealValues(file: SopsFile, origin: string, use: SopsUse): Sealed {
-  if (binaryContentOf(file) !== undefined && use !== "values") {
+  if (binaryContentOf(file) !== undefined) {
     throw new CodedError(
       "invalidArgument",
       'SOPS has encrypted the file as a whole; encrypt it with "--input-type yaml --output-type yaml"',

@@ -33,6 +33,7 @@ import {
   type FileSelection,
   findDoubts,
   looksLikeDefinition,
+  mayHideDefinition,
   selectFiles,
 } from "./file_selection.ts";
 import { describeManaged, type FileError, type Managed } from "./ownership.ts";
@@ -187,15 +188,16 @@ async function readFile(checkout: Checkout, file: string, ageKey: string): Promi
   const lines = yaml.roots.flatMap(({ node }) => node.kind === "seq" ? node.items : [node])
     .filter(isResource)
     .map(({ offset }) => yaml.position(offset).line);
-  if (lines.length === 0) return [];
-  if (isSops(text)) {
-    // The type of a fully encrypted file is unknown, and the file may belong to another tool.
-    if (!looksLikeDefinition(text)) return [];
+  const isEncrypted = lines.length > 0 && isSops(text);
+  if (isEncrypted || mayHideDefinition(text)) {
     throw new CodedError(
       "invalidArgument",
-      "SOPS can encrypt only the patches and manifests of a template, not resources",
+      "SOPS can encrypt only the files that a template names, not the template or resources",
+      // The type of a fully encrypted file is unknown, and the file may belong to another tool.
+      { details: { isUnrelated: !looksLikeDefinition(text) } },
     );
   }
+  if (lines.length === 0) return [];
   return readDocuments(text, file).map((draft, index) => {
     const { type, id } = draft.metadata;
     const line = lines[index] ?? 0;

@@ -11,6 +11,7 @@ import ignore from "ignore";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { Checkout } from "../../git/checkout.ts";
+import { ENCRYPTED, fieldOf, sopsDocuments, textOf } from "../../lang/sops/detect.ts";
 import { decodeLeniently } from "../../lang/text_encoding.ts";
 import { keyOf } from "../../templates/existing.ts";
 import { looksLikeTemplate } from "../../templates/parse.ts";
@@ -50,6 +51,15 @@ export function looksLikeDefinition(text: string): boolean {
     );
 }
 
+/** Whether SOPS has encrypted the fields that would show a text to be a template or a resource. */
+export function mayHideDefinition(text: string): boolean {
+  return sopsDocuments(text).some((node) =>
+    fieldOf(node, "apiVersion") === undefined &&
+    [textOf(node, "kind"), textOf(fieldOf(node, "metadata"), "type")]
+      .some((value) => ENCRYPTED.test(value))
+  );
+}
+
 function namesIn(text: string): Set<string> {
   const pairs = text.matchAll(/\b(?:name|id)["']?[ \t]*:[ \t]*["']?([^\s"',}]+)/g);
   return new Set(Array.from(pairs, ([, name = ""]) => name));
@@ -59,7 +69,7 @@ function namesIn(text: string): Set<string> {
  * Says for each missing resource, by its key, why it may not have been removed on purpose.
  *
  * @param read The selected files.
- * @param ignored Those of them that are not YAML.
+ * @param ignored Those of them that are not YAML, or are encrypted.
  */
 export async function findDoubts(
   checkout: Checkout,
@@ -85,6 +95,7 @@ export async function findDoubts(
       if (read.has(file) && !ignored.has(file) || !checkout.hasFile(file)) continue;
       await longLoops.pause();
       const text = decodeLeniently(checkout.read(file));
+      if (mayHideDefinition(text)) note(`the encrypted file ${file} may define it`, () => true);
       if (!ignored.has(file) && !looksLikeDefinition(text)) continue;
       const [names, state] = [namesIn(text), ignored.has(file) ? "invalid" : "excluded"];
       note(`the ${state} file ${file} names it`, ({ id }) => names.has(id));

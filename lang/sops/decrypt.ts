@@ -21,10 +21,9 @@ import { type ScalarNode, StepBudget, type YamlNode, type YamlText } from "../ya
 import { parseYaml } from "../yaml/parse.ts";
 import { resolveScalar } from "../yaml/resolve.ts";
 import { showText } from "../yaml/shown.ts";
-import { fieldOf, textOf } from "./detect.ts";
+import { ENCRYPTED, fieldOf, textOf } from "./detect.ts";
 import type { SopsFile } from "./file.ts";
 
-const ENCRYPTED = /^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$/;
 const OTHER_KEY_TYPES = ["pgp", "kms", "gcp_kms", "azure_kv", "hc_vault", "hckms"];
 /** Each recipient costs a key exchange with each key. */
 const LIMITS = { recipients: 64, keys: 16 };
@@ -201,6 +200,9 @@ export async function decryptSops(text: string, keys: KeySource): Promise<SopsFi
   const yaml = parseYaml(text);
   // Every document repeats the metadata, and the MAC covers all of them.
   const metadata = yaml.roots.map(({ node }) => fieldOf(node, "sops")).find(Boolean);
+  if (fieldOf(metadata, "mac") === undefined) {
+    throw refusal('it has encrypted values but no "sops.mac"; restore the file as sops wrote it');
+  }
   const key = await openDataKey(metadata, keys);
   const walk = new Walk(yaml, key, textOf(metadata, "mac_only_encrypted") !== "true");
   const documents = yaml.roots.map(({ node }) => walk.visit(node, ""))

@@ -17,13 +17,41 @@ export function textOf(node: YamlNode | undefined, name: string): string {
   return value?.kind === "scalar" ? value.text : "";
 }
 
-/** Whether a YAML or JSON text has the metadata of SOPS. */
-export function isSops(text: string): boolean {
-  if (!/\bsops["']?[ \t]*:/.test(text)) return false;
+/** Matches an encrypted value. Its groups are the data, the IV, the tag and the type. */
+export const ENCRYPTED = /^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$/;
+
+/** An operator in the cluster decrypts such an object, and needs it as it is. */
+function isForOperator(node: YamlNode): boolean {
+  return textOf(node, "kind").endsWith("SopsSecret") && fieldOf(node, "apiVersion") !== undefined;
+}
+
+/**
+ * The documents of a YAML or JSON text that has the metadata of SOPS or an encrypted value, outside
+ * of SopsSecret objects. For any other text, none.
+ */
+export function sopsDocuments(text: string): readonly YamlNode[] {
+  if (!/\bsops["']?[ \t]*:|ENC\[AES256_GCM,/.test(text)) return [];
+  let documents: YamlNode[];
   try {
-    return parseYaml(text).roots.some(({ node }) => fieldOf(fieldOf(node, "sops"), "mac"));
+    documents = parseYaml(text).roots.map(({ node }) => node);
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
-    return false;
+    return [];
   }
+  // The set grows during the loop, and visits the target of an alias once.
+  const nodes = new Set(documents);
+  for (const node of nodes) {
+    if (node.kind === "scalar") {
+      if (ENCRYPTED.test(node.text)) return documents;
+    } else if (node.kind === "seq") node.items.forEach((item) => nodes.add(item));
+    else if (!isForOperator(node)) node.entries.forEach(({ value }) => nodes.add(value));
+  }
+  const hasMetadata = (node: YamlNode) =>
+    fieldOf(fieldOf(node, "sops"), "mac") !== undefined && !isForOperator(node);
+  return documents.some(hasMetadata) ? documents : [];
+}
+
+/** Whether a text must be decrypted before it is used. */
+export function isSops(text: string): boolean {
+  return sopsDocuments(text).length > 0;
 }

@@ -3,17 +3,22 @@
 // Compares the decryption of SOPS files with the real `sops`, and tests them in templates.
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
 import { codeOf, formatError } from "../../base/errors.ts";
 import { seededRandom } from "../../base/testing_random.ts";
 import { caseCount, SEED } from "../../base/testing_seed.ts";
+import { renderChart } from "../../cli/ctl/template/helm.ts";
 import { decryptSops } from "../../lang/sops/decrypt.ts";
 import { isSops } from "../../lang/sops/detect.ts";
 import { binaryContentOf, writeSops } from "../../lang/sops/file.ts";
 import { parseValues } from "../../lang/yaml/value.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import type { TemplateFiles } from "../../templates/content.ts";
 import { loadTemplate } from "../../templates/load.ts";
 import { CLUSTER, CONTROL_PLANE } from "../../templates/testing.ts";
+import { hasProgram } from "../support/lab_server.ts";
 import { createSops, HAS_SOPS } from "./sops.ts";
 
 const YAML = `# first comment
@@ -215,4 +220,79 @@ Deno.test("a template keeps only references, or refuses a value that cannot be a
       return true;
     })
   ));
+});
+
+function loadWith(item: string, file: string, files: TemplateFiles = {}) {
+  const text = `${CLUSTER}${item}\n${CONTROL_PLANE}`;
+  return loadTemplate({ file: "t.yaml", text, readFile: () => file, decrypt, ...files });
+}
+
+const MANIFEST = "  manifests: [{name: m, mode: full, file: m.yaml}]";
+const CHART = "  manifests: [{name: m, mode: full, helm: {archive: a.tgz, valuesFile: v.yaml}}]";
+
+Deno.test("encrypted values without their metadata are refused", { ignore }, async () => {
+  const file = await sops.encrypt(
+    "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: zq9}}",
+    [ONLY_DATA],
+  );
+  for (const changed of [file.replace(/ +mac: .*\n/, ""), file.replace(/^sops:[^]*/m, "")]) {
+    await rejects(loadWith(MANIFEST, changed), /SOPS file: .*no "sops.mac"/);
+  }
+  const embedding = `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {a: ${
+    JSON.stringify(file)
+  }}`;
+  equal((await loadWith(MANIFEST, embedding)).secrets.size, 0);
+});
+
+Deno.test("a SopsSecret stays encrypted for the operator in the cluster", { ignore }, async () => {
+  const file = await sops.encrypt(
+    "{apiVersion: isindir.github.com/v1alpha3, kind: SopsSecret, metadata: {name: a}, " +
+      "spec: {secretTemplates: [{name: a, stringData: {a: zq9}}]}}",
+    ["--encrypted-suffix=Templates"],
+  );
+  const inline = `  manifests:\n  - name: m\n    mode: full\n    inline:\n${
+    file.replace(/^(?=.)/gm, "      ")
+  }`;
+  for (const item of [MANIFEST, inline]) {
+    const { resources, secrets } = await loadWith(item, file);
+    const group = resources.find(({ metadata }) => metadata.type === KubernetesManifestGroup.type);
+    ok(group);
+    deepEqual(
+      [parseValues(fromBinary(KubernetesManifestGroup.schema, group.protoSpec).data), secrets.size],
+      [parseValues(file), 0],
+    );
+  }
+});
+
+Deno.test("a values file that is encrypted as a whole is refused", { ignore }, async () => {
+  const file = await sops.encrypt("password: zq9\n", [], "values.yaml.enc");
+  await rejects(loadWith(CHART, file, { renderChart: () => Promise.resolve("") }), /as a whole/);
+});
+
+Deno.test("no message of helm is printed with a decrypted value", {
+  ignore: ignore || !hasProgram("helm", "version"),
+}, async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const cwd = cleanup.adopt(await Deno.makeTempDir(), (at) => Deno.remove(at, { recursive: true }));
+  await Deno.mkdir(`${cwd}/a/templates`, { recursive: true });
+  await Deno.writeTextFile(`${cwd}/a/Chart.yaml`, "{apiVersion: v2, name: a, version: 1.0.0}");
+  await Deno.writeTextFile(
+    `${cwd}/a/templates/a.yaml`,
+    '{{ if .Release.IsUpgrade }}{{ fail (print "cannot keep " .Values.password) }}{{ end }}\n' +
+      "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: {{ .Values.password }} } }",
+  );
+  await new Deno.Command("helm", { args: ["package", "a"], cwd }).output();
+  const archive = `${cwd}/a-1.0.0.tgz`;
+  const digest = `sha256:${
+    createHash("sha256").update(await Deno.readFile(archive)).digest("hex")
+  }`;
+  const printed: string[] = [];
+  cleanup.adopt(console.error, (original) => void (console.error = original));
+  console.error = (line: string) => printed.push(line);
+  const { secrets } = await loadWith(CHART, await sops.encrypt("password: zq9\n"), {
+    renderChart: (chart) => renderChart({ ...chart, digest }, archive),
+  });
+  equal(secrets.size, 1);
+  match(printed.join(), /cannot keep/);
+  doesNotMatch(printed.join(), /zq9/);
 });

@@ -72,11 +72,16 @@ function checkRepeatable(first: string, second: string): void {
 }
 
 /** Empty if the chart cannot render an upgrade without `lookup`, as many that keep a password. */
-async function renderUpgradeHooks(args: readonly string[], install: string): Promise<string> {
+async function renderUpgradeHooks(
+  args: readonly string[],
+  install: string,
+  { hasSecrets }: ChartRequest,
+): Promise<string> {
   const render = async () => upgradeOnlyHooks(install, await runHelm(...args, "--is-upgrade"));
   const hooks = await render().catch((error) => {
     if (codeOf(error) !== "failedPrecondition") throw error;
-    console.error(`batuta: hooks that only an upgrade renders are left out: ${formatError(error)}`);
+    const warning = `hooks that only an upgrade renders are left out: ${formatError(error)}`;
+    if (!hasSecrets) console.error(`batuta: ${warning}`);
     return "";
   });
   if (hooks !== "") checkRepeatable(hooks, await render());
@@ -107,7 +112,7 @@ export async function renderChart(request: ChartRequest, archivePath?: string): 
     }
     const output = await runHelm(...args);
     checkRepeatable(output, await runHelm(...args));
-    return manifestsOfChart(output + await renderUpgradeHooks(args, output), request);
+    return manifestsOfChart(output + await renderUpgradeHooks(args, output, request), request);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

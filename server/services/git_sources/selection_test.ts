@@ -83,3 +83,19 @@ Deno.test("a template that is excluded, or moved and broken, is deleted only on 
   equal(await fleet.push({ "z.yaml": "{{ unrelated" }), "Synced");
   equal(peekResource(fleet.state, Cluster, "a"), undefined);
 });
+
+Deno.test("a template that is renamed and encrypted is deleted only on confirmation", async () => {
+  await using fleet = await startSourceFleet({ allowDestructive: true, exclude: ["archive"] });
+  const value = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]";
+  const encrypted = `kind: ${value}\nname: ${value}\nsops:\n  mac: ${value}\n`;
+  equal(await fleet.push({ "secret.yaml": `apiVersion: ${value}\n${encrypted}` }), "Synced");
+  equal(await fleet.push({ "a.yaml": null, "a.sops.yaml": encrypted }), "GitConfirmationRequired");
+  match(fleet.status().destructive.join(), /encrypted file a.sops.yaml/);
+  deepEqual(fleet.status().ignored.map(({ file }) => file), ["a.sops.yaml"]);
+  equal(
+    await fleet.push({ "a.sops.yaml": null, "archive/a.yaml": encrypted }),
+    "GitConfirmationRequired",
+  );
+  equal(peekResource(fleet.state, Cluster, "a")?.metadata.phase, "running");
+  equal(await fleet.push({ "archive/a.yaml": null }), "Synced");
+});
