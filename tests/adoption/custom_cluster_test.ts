@@ -90,6 +90,7 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
       template = await run(0, "template", "export", "pi");
       match(template, /siderolabs\/iscsi-tools/);
       doesNotMatch(await sync(0, template, "--dry-run"), /econfigures|reboots/);
+      await run(0, "template", "diff", "-f", pathOf("pi.yaml"));
       await sync(0, template);
       strictEqual(await run(0, "template", "export", "pi"), template);
       match(
