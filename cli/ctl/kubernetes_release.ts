@@ -34,6 +34,7 @@ async function runRelease(word: string, withdrawn: boolean, options: ConnectOpti
   const { KubernetesVersion } = await import("../../resources/kubernetes/kubernetes_version.ts");
   const id = word.trim().replace(/^v/i, "");
   await withState(options, async (state) => {
+    const wasOffered = await findResource(state, KubernetesVersion, id) !== undefined;
     await putResource(state, KubernetesRelease, { id, spec: { withdrawn } });
     const untilMs = Date.now() + TIMEOUT_MS;
     while ((await findResource(state, KubernetesVersion, id) === undefined) !== withdrawn) {
@@ -42,6 +43,7 @@ async function runRelease(word: string, withdrawn: boolean, options: ConnectOpti
       }
       await systemClock.sleep(POLL_MS);
     }
-    console.log(`Kubernetes ${id} is ${withdrawn ? "withdrawn" : "offered"}`);
+    const note = withdrawn && !wasOffered ? "; the server did not offer it before either" : "";
+    console.log(`Kubernetes ${id} is ${withdrawn ? "withdrawn" : "offered"}${note}`);
   });
 }
