@@ -90,7 +90,14 @@ async function localKeys({ state }: Config, configPath: string): Promise<StateKe
 /** Nothing is replaced before the state is restored, which fails while a server uses it. */
 async function restoreServer(backup: OpenedBackup, options: RestoreOptions): Promise<void> {
   const { source, host, createdMs, head } = backup;
-  const { createMissing, keyPathOf, planFiles, refuseOtherServer, replaceDiffering } = await import(
+  const {
+    createMissing,
+    keyPathOf,
+    planFiles,
+    refuseOtherServer,
+    replaceDiffering,
+    warnOfStrayKey,
+  } = await import(
     "../server/restore/restore_files.ts"
   );
   const { parseConfig } = await import("../server/config/parse_config.ts");
@@ -114,6 +121,7 @@ async function restoreServer(backup: OpenedBackup, options: RestoreOptions): Pro
       `Kept ${configPath}, which differs from the backup's; --replace-config restores it`,
     );
   }
+  for (const line of await warnOfStrayKey(destination)) console.log(line);
   const { env } = config.state.key;
   if (isFromBackup && env !== undefined) {
     console.log(`Start the server with the content of ${keyPathOf(destination, 0)} in ${env}`);

@@ -9,6 +9,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { identityToRecipient } from "age-encryption";
 import { writeAtomically } from "../../backups/folder_store.ts";
 import { isSameBytes } from "../../base/bytes.ts";
 import { CodedError, ifExists } from "../../base/errors.ts";
@@ -83,6 +84,22 @@ export function refuseOtherServer({ config, configPath }: Destination): void {
     `Cannot restore: the backup's configuration keeps the state in "${path}", which exists. To ` +
       `replace it, pass --replace-config. To restore to other paths, write "${configPath}" first`,
   );
+}
+
+/** A `batuta init` before the restore leaves a key behind that the owner may take for the real one. */
+export async function warnOfStrayKey({ config, configPath }: Destination): Promise<string[]> {
+  const path = join(dirname(configPath), "recovery.key");
+  const text = await Deno.readTextFile(path).catch(() => "");
+  const own = await Promise.all(
+    (text.match(/AGE-SECRET-KEY-[\w-]+/g) ?? []).map((key) =>
+      identityToRecipient(key).catch(() => "")
+    ),
+  );
+  const known = [...config.serverBackup.recoveryKeys, ...config.etcdBackup.recoveryKeys];
+  if (own.length === 0 || own.some((key) => known.includes(key))) return [];
+  return [
+    `Warning: ${path} opens no backup of the restored server. Keep your earlier recovery key`,
+  ];
 }
 
 /** The directories that a server expects to exist. */

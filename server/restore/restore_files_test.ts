@@ -2,9 +2,16 @@
 
 import { deepStrictEqual, match, strictEqual, throws } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { ServerBackupPart_HeadSchema } from "../../proto/gen/batuta/durability_pb.ts";
 import { parseConfig } from "../config/parse_config.ts";
-import { createMissing, planFiles, refuseOtherServer, replaceDiffering } from "./restore_files.ts";
+import {
+  createMissing,
+  planFiles,
+  refuseOtherServer,
+  replaceDiffering,
+  warnOfStrayKey,
+} from "./restore_files.ts";
 
 function setUp(cleanup: DisposableStack) {
   const home = Deno.makeTempDirSync();
@@ -49,6 +56,20 @@ Deno.test("a replaced configuration stays readable for those who could read it",
   await restore();
   const mode = (Deno.statSync(configPath).mode ?? 0) & 0o777;
   deepStrictEqual([Deno.readTextFileSync(configPath), mode], [configuration, 0o644]);
+});
+
+Deno.test("warnOfStrayKey() names a recovery key that the restored server does not use", async () => {
+  using cleanup = new DisposableStack();
+  const { home, destination, destination: { config } } = setUp(cleanup);
+  deepStrictEqual(await warnOfStrayKey(destination), []);
+  const key = await generateIdentity();
+  Deno.writeTextFileSync(`${home}/recovery.key`, key);
+  match((await warnOfStrayKey(destination)).join(), /recovery.key opens no backup/);
+  const serverBackup = { interval: undefined, recoveryKeys: [await identityToRecipient(key)] };
+  deepStrictEqual(
+    await warnOfStrayKey({ ...destination, config: { ...config, serverBackup } }),
+    [],
+  );
 });
 
 Deno.test("refuseOtherServer() protects a state at the paths of the backup", () => {
