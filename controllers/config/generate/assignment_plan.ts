@@ -173,12 +173,23 @@ function takenBesides(state: StateView, { metadata: { id, labels } }: Member): S
 
 /** Names the machines that keep an address of the pool although they are in no cluster. */
 function holdersOf(state: StateView, pool: Parameters<typeof placeInPool>[0]): string {
-  const ids = listResources(state, MachineAssignment).filter(({ metadata, spec }) =>
-    peekResource(state, ClusterMachine, metadata.id) === undefined &&
-    Object.values(spec.variables).some((each) => placeInPool(pool, each) === "range")
-  ).map(({ metadata }) => metadata.id);
-  return ids[0] === undefined
-    ? ""
-    : `; removed without a reset, and still holding one: ${listedNames(ids)} (if a machine will ` +
-      `not return, run "${sh`batuta ctl delete machineassignment ${ids[0]}`}")`;
+  const holds = (id: string, addresses: readonly string[] = []) =>
+    peekResource(state, ClusterMachine, id) === undefined &&
+    addresses.some((each) => placeInPool(pool, each) === "range");
+  const note = (what: string, verb: string, holders: readonly { metadata: { id: string } }[]) => {
+    const ids = holders.map(({ metadata }) => metadata.id);
+    if (ids[0] === undefined) return "";
+    const command = `batuta ctl ${verb} ${sh`${ids[0]}`}`;
+    return `; ${what}: ${listedNames(ids)} (if a machine will not return, run "${command}")`;
+  };
+  const assigned = listResources(state, MachineAssignment)
+    .filter(({ metadata, spec }) => holds(metadata.id, Object.values(spec.variables)));
+  const lost = listResources(state, MachineStatus)
+    .filter(({ metadata, spec }) => !spec.connected && holds(metadata.id, spec.network?.addresses));
+  return note(
+    "removed without a reset, and still holding one",
+    "delete machineassignment",
+    assigned,
+  ) +
+    note("disconnected, and last seen with one", "machine remove", lost);
 }

@@ -112,6 +112,17 @@ Deno.test("a value is free again only when its machine is reset or destroyed", (
   strictEqual(join("m5"), "w-01.example.org 10.0.0.5/24");
 });
 
+Deno.test("an exhausted pool names a lost machine whose last report has one of its addresses", () => {
+  const { join, leave, report, remove, assign } = createFleet();
+  for (const id of ["m1", "m2", "m3", "m4"]) join(id);
+  report("m1", { network: { addresses: ["10.0.0.5/24"] } });
+  leave("m1");
+  remove("m1", MachineAssignment);
+  match(assign("m4"), /no free address; .*m1.*batuta ctl machine remove m1/);
+  remove("m1", MachineStatus);
+  match(assign("m4"), /10.0.0.5\/24$/);
+});
+
 Deno.test("a machine that already runs keeps its host name and its address in the subnet", () => {
   const { join, put, report, assign } = createFleet();
   for (const id of ["m1", "m2"]) {
