@@ -12,7 +12,7 @@ import { usageError } from "./usage.ts";
 export function configureCommand(): Command {
   return new Command("configure")
     .description("set keys in the server's configuration file, and keep its comments")
-    .argument("<key=value...>", "keys with dots, such as risks.canaryReboots=true; a list is [a,b]")
+    .argument("<pair...>", "key=value, such as risks.canaryReboots=true; a list is [a,b]")
     .requiredOption("--config <file>", "server configuration file")
     .action(configure);
 }

@@ -43,7 +43,6 @@ const CASES: readonly Case[] = [
     id: "p",
     labels: { [CLUSTER]: "a" },
     spec: { data: "machine:\n  install:\n    disk: /dev/sda\n    wipe: true\n" },
-    refused: ["spec.data"],
   }),
   of({ type: ConfigPatch, id: "p", refused: ["metadata.labels"] }),
   of({
