@@ -26,7 +26,7 @@ export function listenTcp(address: TcpAddress): StreamListener {
   try {
     listener = Deno.listen({ hostname: address.hostname, port: address.port });
   } catch (cause) {
-    const at = `${address.hostname}:${address.port}`;
+    const at = formatAddress(address);
     throw new CodedError("unavailable", `Cannot listen on ${at}`, { cause });
   }
   return listenerOf(listener, (listener.addr as Deno.NetAddr).port, (connection) => {
@@ -52,12 +52,18 @@ export function listenUnix(path: string): StreamListener {
   }));
 }
 
+function formatAddress({ hostname, port }: TcpAddress): string {
+  return hostname.includes(":") && !hostname.startsWith("[")
+    ? `[${hostname}]:${port}`
+    : `${hostname}:${port}`;
+}
+
 /** Dials TCP. Throws a `CodedError` (`unavailable`, or `cancelled` by the signal). */
 export async function dialTcp(
   options: TcpAddress & { readonly signal?: AbortSignal },
 ): Promise<ByteStream> {
-  const { hostname, port, signal } = options;
-  const dialled = await dialing(`${hostname}:${port}`, signal, connectTcp(options, signal));
+  const { signal } = options;
+  const dialled = await dialing(formatAddress(options), signal, connectTcp(options, signal));
   dialled.setNoDelay(true);
   return new Socket(dialled);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
+import { rejects, strictEqual } from "node:assert/strict";
 import { codeOf } from "../../base/errors.ts";
 import { dialTcp, listenTcp } from "./tcp.ts";
 
@@ -15,6 +15,12 @@ Deno.test("streams of TCP may be closed twice, on both sides", async () => {
   strictEqual(await dialled.read(new Uint8Array(1)), null);
   dialled.close();
   dialled.close();
+});
+
+Deno.test("an error names an IPv6 address in brackets", async () => {
+  await rejects(dialTcp({ hostname: "::1", port: 1, signal: AbortSignal.abort() }), {
+    message: /^Cannot dial \[::1\]:1\b/,
+  });
 });
 
 // The resource sanitizer fails this test if a connection stays open.
