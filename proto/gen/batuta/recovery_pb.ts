@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/recovery.proto.
  */
 export const file_batuta_recovery: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSJ4ChBFdGNkUmVjb3ZlcnlTcGVjEg8KB3JlcXVlc3QYASABKAkSEAoIc25hcHNob3QYAiABKAkSDgoGc291cmNlGAMgASgJEg8KB3dpdGhvdXQYBCADKAkSDwoHZHJ5X3J1bhgFIAEoCBIPCgdub19jb3B5GAYgASgIIlgKEkV0Y2RSZWNvdmVyeUFuc3dlchIPCgdyZXF1ZXN0GAEgASgJEhAKCHByb2JsZW1zGAIgAygJEhAKCGZpbmRpbmdzGAMgAygJEg0KBXN0ZXBzGAQgAygJIr0DChZFdGNkUmVjb3ZlcnlTdGF0dXNTcGVjEioKBmFuc3dlchgBIAEoCzIaLmJhdHV0YS5FdGNkUmVjb3ZlcnlBbnN3ZXISMwoFcGhhc2UYAiABKA4yJC5iYXR1dGEuRXRjZFJlY292ZXJ5U3RhdHVzU3BlYy5QaGFzZRIOCgZyZWFzb24YAyABKAkSKwoHc3RhcnRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc25hcHNob3QYBSABKAkSDgoGc291cmNlGAYgASgJEg0KBXNhdmVkGAcgASgJEg0KBWZpcnN0GAggASgJEg0KBXN0YWxlGAkgAygJEhUKDXN0YWxlX21lbWJlcnMYCiADKAQSDwoHd2l0aG91dBgLIAMoCRIXCg9taXNzZWRfa3ViZWxldHMYDCADKAkSFQoNZWFybGllcl9zYXZlZBgNIAMoCSJeCgVQaGFzZRIICgROT05FEAASCgoGU0FWSU5HEAESCgoGV0lQSU5HEAISDQoJUkVTVE9SSU5HEAMSCwoHSk9JTklORxAEEggKBERPTkUQBRINCglBQkFORE9ORUQQBmIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSJ4ChBFdGNkUmVjb3ZlcnlTcGVjEg8KB3JlcXVlc3QYASABKAkSEAoIc25hcHNob3QYAiABKAkSDgoGc291cmNlGAMgASgJEg8KB3dpdGhvdXQYBCADKAkSDwoHZHJ5X3J1bhgFIAEoCBIPCgdub19jb3B5GAYgASgIIlgKEkV0Y2RSZWNvdmVyeUFuc3dlchIPCgdyZXF1ZXN0GAEgASgJEhAKCHByb2JsZW1zGAIgAygJEhAKCGZpbmRpbmdzGAMgAygJEg0KBXN0ZXBzGAQgAygJIoEEChZFdGNkUmVjb3ZlcnlTdGF0dXNTcGVjEioKBmFuc3dlchgBIAEoCzIaLmJhdHV0YS5FdGNkUmVjb3ZlcnlBbnN3ZXISMwoFcGhhc2UYAiABKA4yJC5iYXR1dGEuRXRjZFJlY292ZXJ5U3RhdHVzU3BlYy5QaGFzZRIOCgZyZWFzb24YAyABKAkSKwoHc3RhcnRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc25hcHNob3QYBSABKAkSDgoGc291cmNlGAYgASgJEg0KBXNhdmVkGAcgASgJEg0KBWZpcnN0GAggASgJEg0KBXN0YWxlGAkgAygJEhUKDXN0YWxlX21lbWJlcnMYCiADKAQSDwoHd2l0aG91dBgLIAMoCRIXCg9taXNzZWRfa3ViZWxldHMYDCADKAkSFQoNZWFybGllcl9zYXZlZBgNIAMoCRIQCghhZG1pdHRlZBgOIAEoCRIwCgxzdGVwX3N0YXJ0ZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIl4KBVBoYXNlEggKBE5PTkUQABIKCgZTQVZJTkcQARIKCgZXSVBJTkcQAhINCglSRVNUT1JJTkcQAxILCgdKT0lOSU5HEAQSCAoERE9ORRAFEg0KCUFCQU5ET05FRBAGYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * A request to recover the etcd of a cluster on its existing machines.
@@ -171,7 +171,8 @@ export type EtcdRecoveryStatusSpec = Message<"batuta.EtcdRecoveryStatusSpec"> & 
   first: string;
 
   /**
-   * Disconnected control planes that may still hold the old etcd data, and their old members.
+   * Control planes that are wiped after etcd is restored: those that have left the old etcd, and
+   * disconnected ones that may still hold its data. Then the old members of the disconnected ones.
    *
    * @generated from field: repeated string stale = 9;
    */
@@ -202,6 +203,20 @@ export type EtcdRecoveryStatusSpec = Message<"batuta.EtcdRecoveryStatusSpec"> & 
    * @generated from field: repeated string earlier_saved = 13;
    */
   earlierSaved: string[];
+
+  /**
+   * The stale control plane whose turn it is to be wiped and to join etcd.
+   *
+   * @generated from field: string admitted = 14;
+   */
+  admitted: string;
+
+  /**
+   * When wiping, joining or the turn of the admitted control plane began.
+   *
+   * @generated from field: google.protobuf.Timestamp step_started = 15;
+   */
+  stepStarted?: Timestamp | undefined;
 };
 
 /**
