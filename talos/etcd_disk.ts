@@ -32,8 +32,11 @@ export interface RunningMember {
 
 /** The state of etcd on a control plane. */
 export interface EtcdObservation {
-  /** `empty`: etcd waits for bootstrap or to join. `starting`: its data may not be mounted yet. */
-  readonly state: "data" | "empty" | "starting";
+  /**
+   * `empty`: etcd waits for bootstrap or to join. `starting`: its data may not be mounted yet.
+   * `stopped`: etcd has no data and does not start before the next boot.
+   */
+  readonly state: "data" | "empty" | "starting" | "stopped";
   readonly member?: RunningMember | undefined;
 }
 
@@ -56,6 +59,8 @@ export interface EtcdDiskApi {
     snapshot: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<void>;
+  /** Removes the machine's member and deletes its data. Needs a quorum. */
+  readonly leave: Call<Promise<void>>;
   /** Wipes the volume that etcd is on and reboots; the configuration stays. */
   readonly wipe: Call<Promise<void>>;
   readonly restartKubelet: Call<Promise<void>>;
@@ -70,16 +75,16 @@ const POLL_MS = 200;
 /** Creates the calls. */
 export function createEtcdDiskApi(
   visit: OpenDedicatedSession,
-  talos: Pick<TalosApi, "hasEtcdData">,
+  talos: Pick<TalosApi, "hasEtcdData" | "etcdLeave">,
 ): EtcdDiskApi {
   return {
     inspect: async (target, signal, connectTimeoutMs) => {
       using session = await visit(target, signal, connectTimeoutMs);
       const { messages } = await session.machine.serviceList({}, { signal, timeoutMs });
-      const isWaiting =
-        messages[0]?.services.find(({ id }) => id === "etcd")?.state === "Preparing";
+      const service = messages[0]?.services.find(({ id }) => id === "etcd")?.state;
       if (!await talos.hasEtcdData(target, { signal })) {
-        return { state: isWaiting ? "empty" : "starting" };
+        if (service === "Finished") return { state: "stopped" };
+        return { state: service === "Preparing" ? "empty" : "starting" };
       }
       return {
         state: "data",
@@ -104,6 +109,7 @@ export function createEtcdDiskApi(
       await session.machine.bootstrap({ recoverEtcd: true }, { signal, timeoutMs });
       await waitUntilStarted(() => talos.hasEtcdData(target, { signal }), signal);
     },
+    leave: (target, signal) => talos.etcdLeave(target, { signal }),
     wipe: async (target, signal) => {
       using session = await visit(target, signal);
       const volumes = await clusterVolumes(session.state, { signal, timeoutMs });

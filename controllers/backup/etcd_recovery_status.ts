@@ -47,6 +47,7 @@ import {
   type ListedMachine,
   listMachines,
   MACHINE_SOURCES,
+  type ReachableMachine,
   restartKubelets,
   survey,
 } from "./survey.ts";
@@ -112,7 +113,8 @@ async function gather(
     await tryStore(asked).catch((error) => ({ storeError: formatError(error) }));
   const machines = await listMachines(cluster, "controlPlanes", reader);
   const isUnderWay = current !== undefined && current.spec.phase < Phase.DONE;
-  const off = current?.spec.phase === Phase.SAVING ? current.spec.without : stale;
+  const off = (current?.spec.without ?? [])
+    .filter((id) => current?.spec.phase === Phase.SAVING || stale.includes(id));
   const excused = asked?.without ?? (isUnderWay ? off : []);
   const ask = (isStale: boolean) =>
     survey(
@@ -144,7 +146,7 @@ function planEtcdRecoveryStatus(
   const write = { kind: "write", labels: { [LABEL_CLUSTER]: cluster.metadata.id } } as const;
   if (asked === undefined) {
     return current && isOpen(current.spec)
-      ? { ...write, ...planRecovery(current.spec, seen) }
+      ? { ...write, ...planRecovery(current.spec, seen, nowMs) }
       : { ...write, spec: current?.spec ?? {} };
   }
   const { source, ...judged } = answerRequest(cluster, asked, facts);
@@ -176,11 +178,18 @@ async function act(
   if (action.kind === "restartKubelets") {
     return { missedKubelets: await restartKubelets(etcdDisk, workers, signal) };
   }
-  if (action.kind === "wipe") {
+  const wipe = async (machines: readonly ReachableMachine[]): Promise<undefined> => {
     // All resets must have returned before the machines are inspected again.
-    const calls = action.machines.map(({ target }) => etcdDisk.wipe(target, signal));
+    const calls = machines.map(({ target }) => etcdDisk.wipe(target, signal));
     await Promise.allSettled(calls);
-    return void await Promise.all(calls);
+    await Promise.all(calls);
+  };
+  if (action.kind === "wipe") return await wipe(action.machines);
+  if (action.kind === "leave") {
+    return await etcdDisk.leave(action.machine.target, signal).catch((error) => {
+      if (signal.aborted || action.wipeOnFailure.length === 0) throw error;
+      return wipe(action.wipeOnFailure);
+    });
   }
   const [archive, owner] = openBackupTarget(ports, backupTarget);
   if (action.kind === "restore") {

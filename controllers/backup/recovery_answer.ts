@@ -100,7 +100,7 @@ function listSteps(
   source: string,
 ): string[] {
   const away = seen.filter(({ state }) => state === "away");
-  const wiped = seen.filter(hasData);
+  const wiped = seen.filter(({ state }) => state === "data" || state === "stopped");
   const then = header?.versions.kubernetes;
   return [
     source !== "" && `save the current etcd data of ${source} as a backup, and verify it`,

@@ -4,13 +4,14 @@
  * Plans the steps that restore a cluster's etcd on its existing control planes.
  *
  * No machine is wiped before the backup to restore is verified in the backup location. etcd is
- * started only when all control planes are empty, on a machine that was recorded in advance. Once
+ * started only when no control plane has data, on a machine that was recorded in advance. Once
  * the new etcd may have accepted a write, a machine is wiped only if it is proven not to be a
  * member.
  *
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
 import { instantMs } from "../../cosi/resource.ts";
@@ -21,9 +22,11 @@ import {
 import type { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { idsOf } from "./recovery_answer.ts";
+import { chooseJoiner, chooseLeaver, isLeaveOverdue } from "./recovery_order.ts";
 import {
   describe,
   hasData,
+  isStopped,
   isVoting,
   type ReachableMachine,
   type SurveyedMachine,
@@ -32,6 +35,11 @@ import {
 /** An action on machines during a recovery. */
 export type RecoveryAction =
   | { readonly kind: "save" | "restore"; readonly machine: ReachableMachine }
+  | {
+    readonly kind: "leave";
+    readonly machine: ReachableMachine;
+    readonly wipeOnFailure: readonly ReachableMachine[];
+  }
   | { readonly kind: "wipe"; readonly machines: readonly ReachableMachine[] }
   | { readonly kind: "restartKubelets" };
 
@@ -47,11 +55,14 @@ export function isOpen({ phase, stale }: Run): boolean {
 }
 
 /** Plans the next step of an unfinished recovery. */
-export function planRecovery(stored: Run, seen: readonly SurveyedMachine[]): Step {
+export function planRecovery(stored: Run, seen: readonly SurveyedMachine[], nowMs: number): Step {
   // A machine that left the cluster and rejoined has already been wiped.
   const original = seen.filter(({ sinceMs }) => sinceMs <= instantMs(stored.started));
   const stale = original.filter(({ id, state }) =>
-    stored.stale.includes(id) && !(stored.phase === Phase.WIPING && state === "empty")
+    stored.phase === Phase.WIPING
+      ? state === "stopped" ||
+        stored.stale.includes(id) && stored.without.includes(id) && state !== "empty"
+      : stored.stale.includes(id)
   );
   // A machine that reconnects may give the old etcd its quorum back, and empty machines would join
   // that etcd.
@@ -60,9 +71,9 @@ export function planRecovery(stored: Run, seen: readonly SurveyedMachine[]): Ste
   }
   const fresh = seen.filter((machine) => !stale.includes(machine));
   const run = { ...stored, stale: stale.map(({ id }) => id) };
-  if (run.phase === Phase.SAVING) return planSaving(run, seen);
+  if (run.phase === Phase.SAVING) return planSaving(run, seen, nowMs);
   if (run.phase !== Phase.WIPING && run.phase !== Phase.RESTORING) {
-    return planJoining(run, fresh, stale);
+    return planJoining(run, fresh, stale, nowMs);
   }
   if (original.length === 0) {
     return next(run, {
@@ -77,9 +88,32 @@ export function planRecovery(stored: Run, seen: readonly SurveyedMachine[]): Ste
     // A machine reconnected with the old etcd; the empty machines may join it while it is being
     // wiped.
     if (!hasBegun && machines.length > 0) return next(run, { phase: Phase.WIPING });
-    return planRestoring(run, fresh);
+    return planRestoring(run, fresh, nowMs);
   }
-  if (machines.length === 0) return chooseFirst(run, fresh);
+  if (machines.length > 0) return planWiping(run, seen, nowMs);
+  // etcd cannot be bootstrapped on a machine where it is stopped.
+  const stopped = stale.find(isStopped);
+  return fresh.length === 0 && stopped ? wipe(run, [stopped]) : chooseFirst(run, fresh);
+}
+
+function planWiping(run: Run, seen: readonly SurveyedMachine[], nowMs: number): Step {
+  const machines = seen.filter(hasData);
+  const machine = chooseLeaver(run, seen);
+  const isOverdue = isLeaveOverdue(run, nowMs);
+  if (machine === undefined || machine === "later" && isOverdue) return wipe(run, machines);
+  if (machine === "later") {
+    return pause(
+      run,
+      BackupReason.EtcdRestoreInProgress("waiting for a member that can leave the old etcd"),
+    );
+  }
+  return {
+    ...pause(run, BackupReason.EtcdRestoreInProgress(`removing ${machine.id} from the old etcd`)),
+    action: { kind: "leave", machine, wipeOnFailure: isOverdue ? machines : [] },
+  };
+}
+
+function wipe(run: Run, machines: readonly ReachableMachine[]): Step {
   return {
     ...pause(run, BackupReason.EtcdRestoreInProgress(`wiping etcd data on ${idsOf(machines)}`)),
     action: { kind: "wipe", machines },
@@ -103,7 +137,7 @@ function pause(run: Run, waiting: Reason): Step {
   };
 }
 
-function planSaving(run: Run, seen: readonly SurveyedMachine[]): Step {
+function planSaving(run: Run, seen: readonly SurveyedMachine[], nowMs: number): Step {
   if (run.snapshot === "" && seen.some(isVoting)) {
     return next(run, {
       phase: Phase.ABANDONED,
@@ -112,7 +146,9 @@ function planSaving(run: Run, seen: readonly SurveyedMachine[]): Step {
   }
   const machine = seen.filter(hasData).find(({ id }) => id === run.source);
   if (run.source !== "" && machine === undefined) {
-    if (seen.some(({ id, state }) => id === run.source && state !== "empty")) {
+    if (
+      seen.some(({ id, state }) => id === run.source && state !== "empty" && state !== "stopped")
+    ) {
       return pause(
         run,
         BackupReason.EtcdRestoreWaitingForMachines(
@@ -128,6 +164,7 @@ function planSaving(run: Run, seen: readonly SurveyedMachine[]): Step {
   const left = seen.filter(({ id }) => run.without.includes(id));
   const step = next(run, {
     phase: Phase.WIPING,
+    stepStarted: timestampFromMs(nowMs),
     stale: left.map(({ id }) => id),
     staleMembers: left.map(({ knownMember }) => knownMember),
   });
@@ -152,7 +189,7 @@ function chooseFirst(run: Run, fresh: readonly SurveyedMachine[]): Step {
   return next(run, { phase: Phase.RESTORING, first: first.id, staleMembers });
 }
 
-function planRestoring(run: Run, fresh: readonly SurveyedMachine[]): Step {
+function planRestoring(run: Run, fresh: readonly SurveyedMachine[], nowMs: number): Step {
   const voter = fresh.find(isVoting);
   if (voter !== undefined && isInOldEtcd(run, voter)) {
     return pause(
@@ -161,7 +198,10 @@ function planRestoring(run: Run, fresh: readonly SurveyedMachine[]): Step {
     );
   }
   if (voter !== undefined) {
-    return { ...next(run, { phase: Phase.JOINING }), action: { kind: "restartKubelets" } };
+    return {
+      ...next(run, { phase: Phase.JOINING, stepStarted: timestampFromMs(nowMs) }),
+      action: { kind: "restartKubelets" },
+    };
   }
   const machine = fresh.find(({ id }) => id === run.first);
   if (machine === undefined) return chooseFirst(run, fresh);
@@ -183,6 +223,7 @@ function planJoining(
   stored: Run,
   fresh: readonly SurveyedMachine[],
   wereStale: readonly SurveyedMachine[],
+  nowMs: number,
 ): Step {
   const lists = fresh.filter((each) => isVoting(each) && !isInOldEtcd(stored, each)).flatMap((
     { member },
@@ -191,12 +232,29 @@ function planJoining(
   const run = { ...stored, stale: stale.map(({ id }) => id) };
   // A member that does not report its ID may have just joined.
   const areAllKnown = lists.every((id) => fresh.some(({ member }) => member?.id === id));
-  const machines = stale.filter(hasData).filter(({ member }) =>
+  const queue = stale.filter((each) => hasData(each) || isStopped(each)).filter(({ member }) =>
     lists.length > 0 && (member || areAllKnown)
   );
+  const isExpected = ({ id }: SurveyedMachine) => !run.without.includes(id);
+  const late = [
+    ...fresh.filter((machine) => !isVoting(machine)),
+    ...wereStale.filter((each) => stale.includes(each) ? isExpected(each) : !isVoting(each)),
+  ].filter(({ isLeaving }) => !isLeaving);
+  const joining = [...fresh, ...wereStale].filter((each) =>
+    stale.includes(each)
+      ? each.id === run.admitted || each.state === "empty" || each.state === "starting" ||
+        each.state === "away" && isExpected(each)
+      : late.includes(each)
+  );
+  // An old etcd that has its quorum again accepts writes and members, so it cannot wait.
+  const revived = queue.filter(isVoting);
+  const joiner = chooseJoiner(run, queue, joining, nowMs);
+  if (revived.length === 0 && joiner !== undefined && joiner.id !== run.admitted) {
+    return next(run, { admitted: joiner.id, stepStarted: timestampFromMs(nowMs) });
+  }
+  const machines = revived.length > 0 || joiner === undefined ? revived : [joiner];
   const wiping = machines.length === 0 ? {} : { action: { kind: "wipe", machines } as const };
   if (run.phase === Phase.JOINING) {
-    const late = fresh.filter((machine) => !machine.isLeaving && !isVoting(machine));
     return late.length === 0 ? next(run, { phase: Phase.DONE }) : {
       ...pause(
         run,

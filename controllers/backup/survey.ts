@@ -102,6 +102,13 @@ export function hasData(
   return seen.state === "data";
 }
 
+/** Whether a machine has left etcd and has not rebooted since. */
+export function isStopped(
+  seen: SurveyedMachine,
+): seen is ReachableMachine & { readonly state: "stopped" } {
+  return seen.state === "stopped";
+}
+
 /** Whether a machine's member votes in an etcd that has its quorum. */
 export function isVoting({ member }: Pick<EtcdObservation, "member">): boolean {
   return member !== undefined && member.leader !== 0n && !member.isLearner;
@@ -111,7 +118,7 @@ export function isVoting({ member }: Pick<EtcdObservation, "member">): boolean {
 export function describe(seen: SurveyedMachine): string {
   const { id, state, member } = seen;
   if (state === "away") return `${id} is unreachable (${seen.why})`;
-  if (state !== "data") return `${id} ${state === "empty" ? "has no data" : "is starting"}`;
+  if (state !== "data") return `${id} ${state === "starting" ? "is starting" : "has no data"}`;
   if (member === undefined) return `${id} has data, and its etcd does not answer`;
   const role = member.isLearner
     ? "is a learner"

@@ -16,6 +16,7 @@ export const NO_BACKUPS: Omit<BackupPorts, "clock"> = {
     snapshot: refuse,
     copy: refuse,
     recover: refuse,
+    leave: refuse,
     wipe: refuse,
     restartKubelet: refuse,
   },

@@ -2,6 +2,9 @@
 
 /** The majority arithmetic of etcd. Count voting members only: learners have no vote. @module */
 
+/** A control plane that has not joined etcd after this time no longer delays the others, in ms. */
+export const JOIN_TIMEOUT_MS = 10 * 60_000;
+
 /** Whether this many members are a majority of the voters. */
 export function isQuorum(members: number, voters: number): boolean {
   return members * 2 > voters;

@@ -3,6 +3,7 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { refOf } from "../../cosi/resource.ts";
 import { findResource, putResource } from "../../cosi/typed.ts";
+import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../proto/gen/batuta/recovery_pb.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
 import { EtcdBackupOverallStatus } from "../../resources/backup/etcd_backup_overall_status.ts";
@@ -145,6 +146,8 @@ async function restoresInPlace(site: BackupSite): Promise<void> {
     async () => (await findResource(state, EtcdRecoveryStatus, CLUSTER))?.spec.phase === Phase.DONE,
   );
   await untilMarked(site, 3);
+  const count = (name: string) => site.controlPlanes.filter(({ calls }) => calls.has(name)).length;
+  deepStrictEqual([count("EtcdLeaveCluster"), count("Reset"), count(REFUSED_JOIN)], [1, 3, 0]);
 }
 
 async function restoresByNewSet(site: BackupSite): Promise<void> {

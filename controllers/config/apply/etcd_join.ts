@@ -11,6 +11,7 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { JOIN_TIMEOUT_MS } from "../../etcd/quorum.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
@@ -19,9 +20,6 @@ const INPUTS = { sources: lookup(ClusterMachineConfigStatus, ClusterMachineIdent
 
 /** Lets a `gather` call {@linkcode findEtcdJoinWait}. */
 export const ETCD_JOIN_SOURCES = INPUTS.sources;
-
-/** A control plane that has not joined after this time no longer delays the others, in ms. */
-const JOIN_MS = 10 * 60_000;
 
 const STOPS = [RolloutReason.RolloutStopped, RolloutReason.WaitingForHealthyMachine];
 
@@ -75,7 +73,7 @@ export function whyNotJoining(
       (own < 0 || index < own) && spec.applyingSha256 !== "";
     return isAhead && index !== own && !members.includes(metadata.id) &&
       spec.lastConfigError === "" && spec.removal === undefined &&
-      nowMs - instantMs(updated ?? created) < JOIN_MS;
+      nowMs - instantMs(updated ?? created) < JOIN_TIMEOUT_MS;
   });
   return joining.length < (members.length === 0 ? 2 : 1)
     ? undefined

@@ -37,8 +37,11 @@ export function restoreOperation(facts: ProgressFacts): OperationDraft | undefin
     isActive ? { state: "active", step, text } : { state: "waiting", step };
   const machines = [...facts.view(ClusterMachineStatus)].flatMap(([id, member]) => {
     if (!isControlPlane(member)) return [];
-    const position = (run.phase === Phase.SAVING ? run.without : run.stale).includes(id)
+    const isStale = run.stale.includes(id);
+    const position = run.without.includes(id) && (run.phase === Phase.SAVING || isStale)
       ? { state: "skipped", step: 0, text: "wiped when it reconnects" } as const
+      : isStale && id !== run.admitted
+      ? activeIf(false, "")
       : [
         activeIf(id === run.source, "saving the current etcd data"),
         activeIf(true, "erasing the etcd data and rebooting"),

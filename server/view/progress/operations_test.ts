@@ -209,7 +209,12 @@ Deno.test("a restore lists the control planes, and ends with its last phase", ()
     listOperations(factsOf([
       ...RUNNING,
       ...machineOf("cp3", "ready", HEALTHY),
-      resourceOf(EtcdRecoveryStatus, "prod", { phase, first: "cp3", stale: ["cp2"] }),
+      resourceOf(EtcdRecoveryStatus, "prod", {
+        phase,
+        first: "cp3",
+        stale: ["cp2"],
+        without: ["cp2"],
+      }),
     ]))[0];
   deepStrictEqual(machineLines(during(Restore.RESTORING)), [
     "host-cp1 waiting Restoring",

@@ -26,6 +26,12 @@ export interface Plane {
   /** Steps until it has booted. */
   booting: number;
   etcd: Etcd | undefined;
+  /** It has left etcd, and Talos does not start etcd again before a reboot. */
+  hasLeft?: boolean;
+}
+
+function isJoining({ isOn, booting, etcd, hasLeft }: Plane): boolean {
+  return isOn && booting === 0 && etcd === undefined && !hasLeft;
 }
 
 /** The systems outside the server: control planes and the backup store. */
@@ -34,6 +40,8 @@ export class EtcdWorld {
   readonly planes: readonly Plane[];
   readonly backups = new Map<string, StoredBackup & { content: number }>();
   hasKubeletRestarted = false;
+  /** No machine fails or reboots by itself, so the server alone decides when machines join. */
+  areMachinesStable = false;
   #lastMember = 0n;
 
   constructor(readonly server: CrashingServer, size: number) {
@@ -60,9 +68,19 @@ export class EtcdWorld {
     const { chance } = this.server;
     for (const plane of this.planes.filter(({ isOn }) => isOn)) {
       const found = this.planes[chance.below(this.planes.length)]?.etcd;
-      if (plane.booting > 0) plane.booting -= 1;
-      else if (!plane.etcd && found && this.#hasQuorum(found)) this.#join(plane, found);
+      if (plane.booting > 0) Object.assign(plane, { booting: plane.booting - 1, hasLeft: false });
+      else if (isJoining(plane) && found && this.#hasQuorum(found)) this.#join(plane, found);
     }
+    if (!this.areMachinesStable) return;
+    const joining = this.planes.filter(isJoining).length;
+    this.server.require(
+      joining <= 1 || !this.planes.some(({ etcd }) => etcd?.isRestored),
+      "several machines join etcd at once",
+    );
+    this.server.require(
+      joining === 0 || !this.#hasQuorum(this.old),
+      "a wiped machine can join the old etcd",
+    );
   }
 
   #on<T>({ machineId }: TalosTarget, effect: (plane: Plane) => T): Promise<T> {
@@ -73,9 +91,9 @@ export class EtcdWorld {
     });
   }
 
-  #observe({ id, etcd, booting }: Plane): EtcdObservation {
+  #observe({ id, etcd, booting, hasLeft }: Plane): EtcdObservation {
     if (booting > 0) return { state: etcd && booting === 1 ? "data" : "starting" };
-    if (etcd === undefined) return { state: "empty" };
+    if (etcd === undefined) return { state: hasLeft ? "stopped" : "empty" };
     const members = this.#hasQuorum(etcd) ? [...etcd.members.values()] : [];
     const rest = { raftIndex: 1n, isLearner: false, hasAlarms: false, version: "" };
     return {
@@ -91,20 +109,36 @@ export class EtcdWorld {
     });
   }
 
+  #checkDeletion({ id, etcd }: Plane, verb: string): void {
+    const { server } = this;
+    server.note(`${id} is told to ${verb}`);
+    server.require(!etcd?.isRestored, "a member of the new etcd is wiped");
+    const isSaved = [...this.backups.values()].some(({ content }) => content === this.old.content);
+    server.require(isSaved, "data is wiped of which there is no backup");
+  }
+
   readonly etcdDisk: EtcdDiskApi = {
     inspect: (target) => this.#on(target, (plane) => this.#observe(plane)),
     snapshot: (target) => this.#read(target),
     copy: (target) => this.#read(target),
     restartKubelet: () => Promise.resolve(void (this.hasKubeletRestarted = true)),
+    leave: (target) =>
+      this.#on(target, (plane) => {
+        const { etcd } = plane;
+        this.#checkDeletion(plane, "leave");
+        const rest = this.planes.filter((each) =>
+          each !== plane && each.etcd === etcd && each.isOn && each.booting === 0
+        );
+        if (!etcd || plane.booting > 0 || rest.length * 2 <= etcd.members.size - 1) {
+          throw new Error("etcdserver: unhealthy cluster");
+        }
+        etcd.members.delete(plane.id);
+        Object.assign(plane, { etcd: undefined, hasLeft: true });
+      }),
     wipe: (target) =>
       this.#on(target, (plane) => {
         const { server } = this;
-        server.note(`${plane.id} is told to wipe`);
-        server.require(!plane.etcd?.isRestored, "a member of the new etcd is wiped");
-        const isSaved = [...this.backups.values()].some(({ content }) =>
-          content === this.old.content
-        );
-        server.require(isSaved, "data is wiped of which there is no backup");
+        this.#checkDeletion(plane, "wipe");
         // Talos acknowledges a reset before it knows whether the reset will succeed.
         if (server.chance.happens(0.8)) {
           Object.assign(plane, { etcd: undefined, booting: 3 + server.chance.below(6) });
@@ -113,7 +147,7 @@ export class EtcdWorld {
     recover: async (target, snapshot) => {
       const content = (await Array.fromAsync(snapshot))[0]?.[0] ?? 0;
       await this.#on(target, (plane) => {
-        if (plane.etcd || plane.booting > 0) throw new Error("not ready for recovery");
+        if (!isJoining(plane)) throw new Error("not ready for recovery");
         this.server.require(
           !this.planes.some(({ etcd }) => etcd?.isRestored),
           "etcd is started twice",

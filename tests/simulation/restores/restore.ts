@@ -4,7 +4,7 @@
  * A seeded simulation of disaster recovery. A schedule keeps a single backup. The user then
  * restores it in place, recovers from a member, or restores onto a new control plane. Machines
  * reboot and the server crashes at any step. In the end all control planes must be in one etcd with
- * the expected data.
+ * the expected data. Unless machines fail, they join one at a time, and never the old etcd.
  *
  * @module
  */
@@ -54,9 +54,10 @@ export async function simulateRestore(seed: number, steps = 150): Promise<Simula
     : chance.pick(["restore", "recover", "set"]);
   server.note(`the way is ${way}`);
   world.old.content = 2;
+  world.areMachinesStable = way === "restore" && seed % 3 === 0;
   const lost = way === "recover"
     ? Math.ceil(world.planes.length / 2)
-    : way === "set"
+    : way === "set" || world.areMachinesStable
     ? 0
     : chance.below(world.planes.length);
   for (const plane of world.planes.slice(0, lost)) plane.isOn = false;
@@ -68,7 +69,7 @@ export async function simulateRestore(seed: number, steps = 150): Promise<Simula
     if (at === steps) server.risk = 0;
     const hasBegun = await user.look();
     for (const plane of world.planes) {
-      if (at < steps && chance.happens(0.01)) plane.booting = 6;
+      if (at < steps && !world.areMachinesStable && chance.happens(0.01)) plane.booting = 6;
       if (hasBegun && chance.happens(0.05)) plane.isOn = true;
     }
     await step(world);
