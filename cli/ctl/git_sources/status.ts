@@ -86,7 +86,7 @@ export function formatStatus(info: GitSourceInfo): string {
     ...section("Changes that are not applied", status.pending),
     ...section("Destructive effects", status.destructive),
     ...section(`Drift that was corrected at ${timeOf(status.driftMs)}`, status.drift),
-    ...section("Ignored files that are not YAML", ignored),
+    ...section("Ignored files", ignored),
     ...section("Next step", nextStep === undefined ? [] : [nextStep]),
     "",
   ].join("\n");

@@ -65,7 +65,7 @@ function Settings({ source: { settings, status, webhookUrl } }: { source: Source
           ["Path", settings.path],
           ["Include", settings.include.join(", ")],
           ["Exclude", settings.exclude.join(", ")],
-          ["Ignored, not YAML", listedNames(status.ignored.map(({ file }) => file))],
+          ["Ignored files", listedNames(status.ignored.map(({ file }) => file))],
           ["Upgrades", settings.upgrades?.strategy ?? ""],
           [
             "Staged upgrade",
