@@ -240,6 +240,33 @@ Deno.test("plansTeardown runs plan for a primary that is tearing down", async ()
   await harness.eventually(Source, "a", hasFinalizers());
 });
 
+Deno.test("joinsTeardown starts work on a primary that another controller keeps", async () => {
+  const controller = defineController({
+    name: NAME,
+    primary: Source,
+    output: Target,
+    plansTeardown: true,
+    joinsTeardown: true,
+    plan: ({ metadata }): Plan<typeof Target> =>
+      metadata.phase === "running"
+        ? { kind: "destroy", reason: "nothing to do yet" }
+        : { kind: "write", spec: { linkId: "going down" } },
+  });
+  const keeper = defineController({
+    name: "test.KeepingController",
+    primary: Source,
+    output: Derived,
+    plansTeardown: true,
+    plan: (): Plan<typeof Derived> => ({ kind: "write", spec: {} }),
+  });
+  await using harness = startHarness(controller, keeper);
+  await harness.create(Source, "a", {});
+  await harness.eventually(Source, "a", hasFinalizers(keeper.name));
+  await harness.teardown(Source, "a");
+  await harness.eventually(Target, "a", ({ spec }) => strictEqual(spec.linkId, "going down"));
+  await harness.eventually(Source, "a", hasFinalizers(keeper.name));
+});
+
 Deno.test("held() keeps an input alive until the effect that needs it is undone", async () => {
   const order: string[] = [];
   const controller = defineController({
