@@ -12,7 +12,7 @@ import type { Reason } from "../../base/reason.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { Checkout } from "../../git/checkout.ts";
-import { fieldOf, isSops } from "../../lang/sops/detect.ts";
+import { fieldOf, isSops, mayHideDefinition } from "../../lang/sops/detect.ts";
 import type { SopsFile } from "../../lang/sops/file.ts";
 import { decodeLeniently, decodeText } from "../../lang/text_encoding.ts";
 import type { YamlNode, YamlText } from "../../lang/yaml/node.ts";
@@ -33,7 +33,6 @@ import {
   type FileSelection,
   findDoubts,
   looksLikeDefinition,
-  mayHideDefinition,
   selectFiles,
 } from "./file_selection.ts";
 import { describeManaged, type FileError, type Managed } from "./ownership.ts";

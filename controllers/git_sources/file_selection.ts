@@ -11,7 +11,7 @@ import ignore from "ignore";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { Checkout } from "../../git/checkout.ts";
-import { ENCRYPTED, fieldOf, sopsDocuments, textOf } from "../../lang/sops/detect.ts";
+import { mayHideDefinition } from "../../lang/sops/detect.ts";
 import { decodeLeniently } from "../../lang/text_encoding.ts";
 import { keyOf } from "../../templates/existing.ts";
 import { looksLikeTemplate } from "../../templates/parse.ts";
@@ -49,15 +49,6 @@ export function looksLikeDefinition(text: string): boolean {
     /\btype["']?[ \t]*:[ \t]*["']?\w{1,99}\.(?:omni\.sidero\.dev|batuta\.altlinux\.org)\b/i.test(
       text,
     );
-}
-
-/** Whether SOPS has encrypted the fields that would show a text to be a template or a resource. */
-export function mayHideDefinition(text: string): boolean {
-  return sopsDocuments(text).some((node) =>
-    fieldOf(node, "apiVersion") === undefined &&
-    [textOf(node, "kind"), textOf(fieldOf(node, "metadata"), "type")]
-      .some((value) => ENCRYPTED.test(value))
-  );
 }
 
 function namesIn(text: string): Set<string> {

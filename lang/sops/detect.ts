@@ -55,3 +55,12 @@ export function sopsDocuments(text: string): readonly YamlNode[] {
 export function isSops(text: string): boolean {
   return sopsDocuments(text).length > 0;
 }
+
+/** Whether SOPS has encrypted the fields that would show a text to be a template or a resource. */
+export function mayHideDefinition(text: string): boolean {
+  return sopsDocuments(text).some((node) =>
+    fieldOf(node, "apiVersion") === undefined &&
+    [textOf(node, "kind"), textOf(fieldOf(node, "metadata"), "type")]
+      .some((value) => ENCRYPTED.test(value))
+  );
+}

@@ -4,6 +4,7 @@
 
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { mayHideDefinition } from "../../../lang/sops/detect.ts";
 import { type Fault, faultError, faultsOf } from "../../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
 import { isTemplate } from "../../../templates/parse.ts";
@@ -66,14 +67,29 @@ function* yamlFilesBelow(directory: string): Generator<string> {
   }
 }
 
+function isUsableTemplate({ path, text }: TemplateFile, warn: (line: string) => void): boolean {
+  if (isTemplate(text)) return true;
+  if (mayHideDefinition(text)) {
+    warn(
+      `batuta: ${
+        JSON.stringify(path)
+      } is skipped: SOPS can encrypt only the files that a template names, not the template`,
+    );
+  }
+  return false;
+}
+
 /** Reads the named files, and the templates below the named directories. */
-export function findTemplates({ file: paths }: TemplateOptions): readonly TemplateFile[] {
+export function findTemplates(
+  { file: paths }: TemplateOptions,
+  warn: (line: string) => void = console.error,
+): readonly TemplateFile[] {
   const files = paths.flatMap((named) => {
     try {
       const read = (path: string) => ({ path, text: readText(path) });
       if (isStandardInput(named)) return read("-");
       if (!Deno.statSync(named).isDirectory) return read(named);
-      return [...yamlFilesBelow(named)].map(read).filter(({ text }) => isTemplate(text));
+      return [...yamlFilesBelow(named)].map(read).filter((file) => isUsableTemplate(file, warn));
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) throw usageError(`file "${named}" does not exist`);
       throw codeOf(error) === undefined ? error : usageError(formatError(error));

@@ -144,3 +144,17 @@ Deno.test({
     );
   },
 });
+
+Deno.test("an encrypted template in a directory is skipped with a warning", async () => {
+  const value = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]";
+  await using directory = await createDirectory({
+    "a.yaml": CLUSTER + CONTROL_PLANE,
+    "b.yaml": `kind: ${value}\nname: ${value}\n`,
+    "secret.yaml": `apiVersion: v1\nkind: Secret\ndata: {a: "${value}"}\n`,
+  });
+  const warnings: string[] = [];
+  const found = findTemplates({ file: [directory.path] }, (line) => warnings.push(line));
+  deepStrictEqual(found.map(({ path }) => path), [join(directory.path, "a.yaml")]);
+  strictEqual(warnings.length, 1);
+  match(warnings.join(), /b\.yaml" is skipped: SOPS/);
+});
