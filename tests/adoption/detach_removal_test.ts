@@ -25,6 +25,7 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { type AuthTestServer, startAuthTestServer } from "../../server/api/testing_auth_server.ts";
 import { LOCKED, MACHINE, VERSIONS } from "../../server/api/testing_rules.ts";
+import { createSecretService } from "../../server/services/secrets/service.ts";
 
 const IMPORTING = { ...LOCKED, [ANNOTATION_IMPORT_IN_PROGRESS]: "" };
 const DETACHING = { ...LOCKED, [ANNOTATION_CLUSTER_DETACH]: "" };
@@ -32,6 +33,18 @@ const NODE = "0a000000-0000-4000-8000-0000000000aa";
 
 function annotate({ state }: AuthTestServer, annotations: Record<string, string>): Promise<void> {
   return putResource(state, Cluster, { id: "a", spec: VERSIONS, annotations });
+}
+
+/** An abort lists the cluster's secrets, to delete those of the adoption. It plans none. */
+function startServerWithSecrets(): AuthTestServer {
+  const changeSets = { planHidden: () => Promise.reject(new Error("no plan is expected")) };
+  return startAuthTestServer({
+    mode: "loopback",
+    extend: (policy, parts) => ({
+      policy,
+      services: [createSecretService({ ...parts, changeSets, book: { add: () => {} } })],
+    }),
+  });
 }
 
 function metadataOf({ state }: AuthTestServer) {
@@ -58,7 +71,7 @@ Deno.test("an adoption and its abort stop if the cluster is unlocked while the u
 
 Deno.test("an abort keeps the machines that the token of an earlier cluster admits", async () => {
   for (const isReused of [false, true]) {
-    await using server = startAuthTestServer({ mode: "loopback" });
+    await using server = startServerWithSecrets();
     const { state } = server;
     const annotations = { [ANNOTATION_FOR_MACHINES]: isReused ? `${MACHINE},${NODE}` : MACHINE };
     await putResource(state, JoinToken, { id: "token", spec: { name: "adopt-a" }, annotations });

@@ -46,7 +46,7 @@ Deno.test("a schematic has the token and every option, or is refused with all re
   });
   const { management } = await server.as("operator@example.org", "Operator");
   const { id: joinToken } = await management.createJoinToken({ name: "rack" });
-  const talosVersion = "1.12.1";
+  const talosVersion = "1.12.11";
   const { schematicId, pxeUrl } = await management.createSchematic({
     joinToken,
     talosVersion,
@@ -69,7 +69,11 @@ Deno.test("a schematic has the token and every option, or is refused with all re
       format: "raw.xz",
       secureBoot: true,
     })).url,
-    `${factory.url}/image/${schematicId}/v1.12.1/metal-arm64-secureboot.raw.xz`,
+    `${factory.url}/image/${schematicId}/v1.12.11/metal-arm64-secureboot.raw.xz`,
+  );
+  await rejects(
+    management.getBootAssetURL({ ...asset, bootAssetKind: Kind.PXE, talosVersion: "9.9.9" }),
+    /has no Talos 9.9.9/,
   );
   await rejects(
     management.getBootAssetURL({ ...asset, platform: "a/b" }),
