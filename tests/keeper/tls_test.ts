@@ -87,6 +87,9 @@ stackTest("a Keeper follows a Sentinel to the new primary, over TLS", async (sta
   assert.match(String(await faultOf({ ...direct, tls })), /redis.tls.enabled/);
   assert.match(String(await faultOf({ ...redis, ...direct })), /redis.addr.*left out/);
 
+  // The client ends each attempt on the dead Sentinel with a timer of 2 s that no option shortens.
+  // This timer starts after the Keeper has closed, so it fires after all of those.
+  stack.defer(() => new Promise<void>((resolve) => setTimeout(resolve, 2_100)));
   const keeper = await open(redis);
   stack.defer(keeper.close);
   await addHost(stack, keeper.fleet, "a.test");
