@@ -89,6 +89,7 @@ stackTest("a Keeper follows a Sentinel to the new primary, over TLS", async (sta
 
   // The client ends each attempt on the dead Sentinel with a timer of 2 s that no option shortens.
   // This timer starts after the Keeper has closed, so it fires after all of those.
+  // deno-lint-ignore batuta/no-sleep -- the client exposes no state to wait on
   stack.defer(() => new Promise<void>((resolve) => setTimeout(resolve, 2_100)));
   const keeper = await open(redis);
   stack.defer(keeper.close);
