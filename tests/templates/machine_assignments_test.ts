@@ -3,7 +3,7 @@
 
 // Machines of a class get host names and addresses, from a template of ctl and of omnictl.
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { MachineAssignment } from "../../resources/config/machine_assignment.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
@@ -72,7 +72,7 @@ Deno.test("machines of a class get host names and addresses", async (t) => {
     match(await fail("batuta ctl template validate -f t.yaml"), /t\.yaml:13: .*FIRST-LAST/);
   });
   await t.step(
-    "the first machine gets the first values, and omnictl sees no difference",
+    "the first machine gets the first values, and omnictl accepts the annotations",
     async () => {
       await write(1, "old", "192.0.2.10/24");
       await sync();
@@ -81,10 +81,13 @@ Deno.test("machines of a class get host names and addresses", async (t) => {
       const statuses = await listResources(server.state, MachineStatus);
       ok(statuses.some(({ spec }) => spec.network?.hostname === "shop-old-1"));
       if (omnictl) {
-        strictEqual(
-          (await run(`${omnictl} cluster template diff -f t.yaml`)).trim(),
-          "",
+        // omnictl parses the addresses of a LinkConfig, so it accepts no variable there.
+        match(await fail(`${omnictl} cluster template diff -f t.yaml`), /ParsePrefix/);
+        const [withoutAddresses = ""] = Deno.readTextFileSync(`${home}/t.yaml`).split(
+          "  - name: address",
         );
+        await Deno.writeTextFile(`${home}/names.yaml`, withoutAddresses);
+        await run(`${omnictl} cluster template validate -f names.yaml`);
       }
       const [held] = await listResources(server.state, MachineAssignment);
       match(await run("batuta ctl get machineassignments"), /shop +shop-old-1 +192\.0\.2\.10\/24/);
