@@ -148,7 +148,8 @@ async function importAndUnlock(bench: Bench): Promise<Imported> {
     name: "one",
     contract: "v1.10",
     workers: 1,
-    patches: [PATCH, EARLIER_SERVER],
+    // Without this field, GRUB ignores the server's address in the image of the later upgrade.
+    patches: [PATCH, EARLIER_SERVER, "machine: {install: {grubUseUKICmdline: true}}"],
   });
   await untilChecked(bench, cluster, /^$/);
   const stored = await findResource(state, Cluster, "one");
