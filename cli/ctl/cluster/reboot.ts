@@ -45,6 +45,13 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
           phase === "running" &&
           (options.set === undefined || sets.includes(labels[LABEL_MACHINE_SET]))
         );
+    if (options.set !== undefined && nodes.length === 0) {
+      throw new CodedError(
+        "notFound",
+        `Cluster "${cluster}" has no machine in a machine set "${options.set}"; ` +
+          '"batuta ctl get machinesets" lists the sets',
+      );
+    }
     if (options.cancel) {
       let count = 0;
       for (const { id } of nodes) {
