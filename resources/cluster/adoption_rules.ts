@@ -44,7 +44,7 @@ export const checkAdoptionAnnotations: ClusterRule = ({ metadata, spec, stored }
       refuse(annotationField(ANNOTATION_VERSION_CONTRACT), rule, contract);
     }
   }
-  // Whoever adopts a cluster has its secrets already. Any other Operator would gain them.
+  // The user who adopts a cluster has its secrets already. Any other Operator would gain them.
   const keeps = (cluster: Metadata) => settingsOf(cluster).podAdmin === "keep";
   const isAdopted = isImporting(metadata) && !has(metadata, ANNOTATION_RESTORE_FROM);
   if (keeps(metadata) && !(stored ? keeps(stored.metadata) : isAdopted)) {

@@ -32,7 +32,7 @@ export const DoctorReason = defineReasons({
     "Take a backup now.",
   ),
   NotificationTargetMissing: finding(
-    "The server tells nobody about outages, failed backups or expiring certificates.",
+    "The server sends no notifications of outages, failed backups or expiring certificates.",
     "Add a webhook, or a target of another type.",
   ),
   CredentialExpiring: finding(
