@@ -104,19 +104,43 @@ export function writeCompilerInput(folder: string, { program, agent, ctl, ui }: 
   }
 }
 
-function runCompiler(bundled: Bundled, options: WriteOptions): Promise<Outcome> {
-  const { out, architecture = NATIVE, permissions = PERMISSIONS } = options;
-  if (architecture !== NATIVE && Deno.env.has("DENORT_BIN")) {
-    return Promise.resolve({ ok: false, output: "DENORT_BIN is for this machine's architecture" });
+/** @param target By default, this machine. */
+function runCompiler(
+  bundled: Bundled,
+  { out, permissions = PERMISSIONS }: WriteOptions,
+  target?: string,
+): Promise<Outcome> {
+  if (target !== undefined && Deno.env.has("DENORT_BIN")) {
+    return Promise.resolve({ ok: false, output: "DENORT_BIN is for this machine's platform" });
   }
   return withTempDir((cwd) => {
     writeCompilerInput(cwd, bundled);
     return runDeno([
       ...["compile", "--no-check", "--no-config", "--no-lock", ...permissions, ...UNSTABLE],
-      ...architecture === NATIVE ? [] : [`--target=${targetOf(architecture)}`],
+      ...target === undefined ? [] : [`--target=${target}`],
       ...[`--include=${COMPILED_UI}`, `--output=${resolve(out)}`, "main.js"],
     ], { cwd, signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
   });
+}
+
+/**
+ * Writes an executable for macOS or Windows, without the web UI and the agent. Only `deno compile`
+ * can make one, so unless `way` requires that method, a failure is only reported.
+ */
+export async function writeClient(
+  bundled: Bundled,
+  target: string,
+  options: WriteOptions,
+): Promise<void> {
+  const { out, way, report = () => {} } = options;
+  if (way === "pack") return report(`${out}: left out, because the packer is for Linux`);
+  const { ok, output } = await runCompiler(
+    { ...bundled, agent: undefined, ui: "" },
+    options,
+    target,
+  );
+  if (!ok && way === "compile") throw new Error(`Cannot compile for ${target}:\n${output}`);
+  report(`${out}: ${ok ? "made by deno compile" : `left out (${reasonOf(output)})`}`);
 }
 
 async function runPacker(
@@ -142,12 +166,15 @@ function reasonOf(output: string): string {
 
 /** Writes the executable of a bundled program, and returns the method that made it. */
 export async function writeBundled(bundled: Bundled, options: WriteOptions): Promise<BuildMethod> {
-  const { out, way, report = () => {} } = options;
+  const { out, way, architecture = NATIVE, report = () => {} } = options;
   await Deno.mkdir(dirname(out), { recursive: true });
   if (way !== "pack") {
-    const { ok, output } = await runCompiler(bundled, options);
+    const target = architecture === NATIVE ? undefined : targetOf(architecture);
+    const { ok, output } = await runCompiler(bundled, options, target);
     if (ok) return Deno.env.has("DENORT_BIN") ? "DENORT_BIN" : "deno compile";
-    if (way === "compile") throw new Error(`Cannot compile:\n${output}`);
+    if (way === "compile" || Deno.build.os !== "linux") {
+      throw new Error(`Cannot compile:\n${output}`);
+    }
     report(`deno compile is not possible here (${reasonOf(output)})`);
   }
   await runPacker(bundled, options);
@@ -184,7 +211,7 @@ async function main(): Promise<void> {
     args: Deno.args,
     options: { out: { type: "string" }, way: { type: "string" }, main: { type: "string" } },
   });
-  const out = values.out ?? join(ROOT, "dist/batuta");
+  const out = values.out ?? join(ROOT, `dist/batuta${Deno.build.os === "windows" ? ".exe" : ""}`);
   const used = await compile({
     main: values.main ?? join(ROOT, "main.ts"),
     out,

@@ -12,12 +12,19 @@
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { VERSION } from "../base/version.ts";
-import { bundleProgram, parseWay, probe, writeBundled, type WriteOptions } from "./compile.ts";
+import {
+  bundleProgram,
+  parseWay,
+  probe,
+  writeBundled,
+  writeClient,
+  type WriteOptions,
+} from "./compile.ts";
 import { packageDeb } from "./package_deb.ts";
 import { packageImage } from "./package_image.ts";
 import { packageRpm } from "./package_rpm.ts";
 import { sha256 } from "./release/oci.ts";
-import { ARCHITECTURES, findLibraries } from "./release/platforms.ts";
+import { ARCHITECTURES, CLIENT_TARGETS, findLibraries } from "./release/platforms.ts";
 import { writeSbom } from "./release/sbom.ts";
 import { runScript, runTool } from "./release/tool.ts";
 import { withSourceUrl } from "./release/source_url.ts";
@@ -59,6 +66,10 @@ async function writeArtifacts(out: string, way: WriteOptions["way"]): Promise<vo
     const options = { out: executable(architecture), architecture, way, report: console.log };
     console.log(`${options.out}: made by ${await writeBundled(bundled, options)}`);
     console.log(await packageImage(out, executable(architecture), architecture));
+  }
+  for (const [name, target] of Object.entries(CLIENT_TARGETS)) {
+    const file = join(out, `batuta-${VERSION}-${name}`);
+    await writeClient(bundled, target, { out: file, way, report: console.log });
   }
   const native = executable("amd64");
   console.log(await probe(native, ["version"]));

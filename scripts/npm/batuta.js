@@ -1,53 +1,8 @@
 #!/usr/bin/env node
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * The npm entry point: runs Batuta from its sources on the Deno runtime that npm installed.
- * Libraries are downloaded at the first start. The package has no install script, because with one,
- * npm 11 leaves a broken link after a global installation from Git.
- *
- * @module
- */
+/** The command `batuta` of the npm package. @module */
 
-import { spawn } from "node:child_process";
-import { createRequire } from "node:module";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
-import { PERMISSIONS } from "../../cli/runtime_flags.js";
+import { launch } from "./launch.js";
 
-/** The path of Deno. The `deno` package installs the binary for this platform. */
-function findRuntime() {
-  try {
-    return createRequire(import.meta.url)("deno/install_api.cjs").runInstall();
-  } catch (error) {
-    const reason = error instanceof Error ? error.message.split("\n", 1)[0] : String(error);
-    console.error(
-      `batuta: Cannot find the runtime for ${process.platform} ${process.arch}: ${reason}. ` +
-        "Install again without --omit=optional",
-    );
-    process.exit(1);
-  }
-}
-
-const [program, config] = ["main.ts", "deno.json"].map((name) =>
-  fileURLToPath(new URL(`../../${name}`, import.meta.url))
-);
-const child = spawn(
-  findRuntime(),
-  ["run", "--quiet", `--config=${config}`, ...PERMISSIONS, program, ...process.argv.slice(2)],
-  // The name of the symlink that started this script selects a subcommand.
-  { argv0: process.argv[1], stdio: "inherit", env: { ...process.env, DENO_NO_UPDATE_CHECK: "1" } },
-);
-// Forward signals, except SIGINT on a terminal, which the child receives directly.
-for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"])) {
-  process.on(signal, () => signal === "SIGINT" && process.stdin.isTTY || child.kill(signal));
-}
-child.on("error", (error) => {
-  console.error(`batuta: Cannot start the runtime: ${error.message}`);
-  process.exit(1);
-});
-child.on("exit", (code, signal) => {
-  if (signal === null) process.exit(code ?? 1);
-  process.removeAllListeners(signal);
-  process.kill(process.pid, signal);
-});
+launch([]);

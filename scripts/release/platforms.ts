@@ -17,6 +17,13 @@ export type Architecture = keyof typeof PLATFORMS;
 /** All supported architectures. */
 export const ARCHITECTURES = Object.keys(PLATFORMS) as Architecture[];
 
+/** The end of the name of each executable for macOS and Windows, with its `deno compile --target`. */
+export const CLIENT_TARGETS = {
+  "darwin-amd64": "x86_64-apple-darwin",
+  "darwin-arm64": "aarch64-apple-darwin",
+  "windows-amd64.exe": "x86_64-pc-windows-msvc",
+} as const;
+
 /** The architecture of this machine. */
 export const NATIVE: Architecture = Deno.build.arch === "aarch64" ? "arm64" : "amd64";
 

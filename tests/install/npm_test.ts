@@ -44,6 +44,7 @@ Deno.test({
         await runProgram(`${prefix}/bin/batuta`, ["version"]),
         new RegExp(`^batuta ${VERSION} `),
       );
+      match(await runProgram(`${prefix}/bin/batutactl`, ["version", "--client"]), /^Client: /);
       // Use an empty cache, so that the build must fetch everything.
       await visitLab([`${prefix}/bin/batuta`], { DENO_DIR: `${elsewhere}/cache` });
       const example = `${prefix}/lib/node_modules/batuta/docs/examples/hello`;
