@@ -9,7 +9,7 @@
  * @module
  */
 
-const NODE_SHIM_FOLDER = /\/node_compat_bin\/?$/;
+const NODE_SHIM_FOLDER = /[/\\]node_compat_bin[/\\]?$/;
 const NODE_SHIM_VARIABLE = "DENO_NODE_SHIM_ACTIVE";
 
 /**
@@ -19,13 +19,17 @@ const NODE_SHIM_VARIABLE = "DENO_NODE_SHIM_ACTIVE";
 export function childEnvironment(
   names = /./,
   own: Readonly<Record<string, string>> = Deno.env.toObject(),
+  isWindows = Deno.build.os === "windows",
 ): Record<string, string> {
   const env = Object.fromEntries(
     Object.entries(own).filter(([name]) => name !== NODE_SHIM_VARIABLE && names.test(name)),
   );
-  if (env.PATH === undefined) return env;
-  const { PATH, ...others } = env;
-  const folders = PATH.split(":").filter((folder) => !NODE_SHIM_FOLDER.test(folder)).join(":");
+  // Windows usually spells the name "Path".
+  const name = Object.keys(env).find((each) => (isWindows ? each.toUpperCase() : each) === "PATH");
+  if (name === undefined) return env;
+  const { [name]: path = "", ...others } = env;
+  const separator = isWindows ? ";" : ":";
+  const folders = path.split(separator).filter((folder) => !NODE_SHIM_FOLDER.test(folder));
   // An empty PATH would mean the working directory.
-  return folders === "" ? others : { ...others, PATH: folders };
+  return folders.join("") === "" ? others : { ...others, [name]: folders.join(separator) };
 }

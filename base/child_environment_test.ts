@@ -10,3 +10,8 @@ Deno.test("a child gets the chosen variables, without the runtime's stand-in for
   deepStrictEqual(childEnvironment(/^HOME$/, own), { HOME: "/root" });
   deepStrictEqual(childEnvironment(undefined, { PATH: `${shim}:` }), {});
 });
+
+Deno.test("childEnvironment() removes the runtime's folder from the Path of Windows", () => {
+  const own = { Path: "C:\\deno\\node_compat_bin;C:\\bin" };
+  deepStrictEqual(childEnvironment(/./, own, true), { Path: "C:\\bin" });
+});

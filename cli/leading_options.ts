@@ -10,8 +10,18 @@
 /**
  * Matches a common option of `ctl`. The groups capture a value in the same word, as in `-oyaml`.
  */
-const SHARED = /^(?:--(?:endpoint|ca|namespace|output)(=.*)?|-[no](.+)?)$/s;
+const SHARED = /^(?:--(?:endpoint|context|ca|namespace|output)(=.*)?|-[no](.+)?)$/s;
 const OF_SOULCTL = /^(?:--(?:config|output)(=.*)?|-o(.+)?)$/s;
+
+/** The options that take a value and can come before a subcommand. */
+const OPTIONS_WITH_VALUE = ["--endpoint", "--context", "--ca"];
+
+/** The words of a command line, without the options that can appear between its subcommands. */
+export function commandWords(args: readonly string[]): string[] {
+  return args.filter((word, index) =>
+    !word.startsWith("-") && !OPTIONS_WITH_VALUE.includes(args[index - 1] ?? "")
+  );
+}
 
 /** Moves leading options after the subcommand, which then accepts or rejects them. */
 export function moveLeadingOptions(args: readonly string[]): readonly string[] {
@@ -34,4 +44,13 @@ export function moveLeadingOptions(args: readonly string[]): readonly string[] {
     else words.push(...rest.splice(0, 1));
   }
   return words[0] === "ctl" ? [...words, ...options, ...rest] : args;
+}
+
+/** After `cluster adopt`, `--context` keeps its meaning of 0.2.0: a context of the talosconfig. */
+export function renameTalosContext(args: readonly string[]): readonly string[] {
+  if (commandWords(args).slice(0, 3).join(" ") !== "ctl cluster adopt") return args;
+  const at = args.indexOf("adopt", args.indexOf("cluster"));
+  return args.map((word, index) =>
+    index > at ? word.replace(/^--context(?==|$)/, "--talos-context") : word
+  );
 }

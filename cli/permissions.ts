@@ -12,6 +12,7 @@
 
 import { CodedError } from "../base/errors.ts";
 import type { Config } from "../server/config/parse_config.ts";
+import { commandWords } from "./leading_options.ts";
 
 const ALL = ["env", "ffi", "net", "read", "run", "sys", "write"] as const;
 
@@ -37,6 +38,7 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
   "ctl patch edit": ["env", "net", "read", "run", "sys", "write"],
   "ctl login": ["env", "net", "read", "run", "sys", "write"],
   "ctl logout": ["env", "net", "read", "sys", "write"],
+  "ctl context": ["env", "net", "read", "sys", "write"],
   "key admin": ["env", "read", "sys", "write"],
   "ctl template": ["env", "net", "read", "run", "sys", "write"],
   "ctl template delete": ["env", "net", "read", "sys"],
@@ -75,17 +77,11 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
  */
 const DEFAULT_PERMISSIONS: readonly Permission[] = ["env", "read", "sys"];
 
-/** The options that take a value and can come before a subcommand. */
-const OPTIONS_WITH_VALUE = ["--endpoint", "--ca"];
-
 /** The permissions that a command line needs. */
 export function permissionsOf(args: readonly string[]): readonly Permission[] {
   const find = (name: string) =>
     Object.hasOwn(PERMISSIONS_BY_COMMAND, name) ? PERMISSIONS_BY_COMMAND[name] : undefined;
-  // Skip options, which can appear between a command and its subcommand.
-  const words = args.filter((word, index) =>
-    !word.startsWith("-") && !OPTIONS_WITH_VALUE.includes(args[index - 1] ?? "")
-  );
+  const words = commandWords(args);
   const findFirst = (count: number) => find(words.slice(0, count).join(" "));
   return findFirst(3) ?? findFirst(2) ?? findFirst(1) ?? DEFAULT_PERMISSIONS;
 }

@@ -38,7 +38,7 @@ export const SUBCOMMANDS: Subcommands = {
 
 /** Runs a command line. */
 export function run(typed: readonly string[]): Promise<void> {
-  const link = basename(process.argv0);
+  const link = basename(process.argv0, ".exe");
   const implied = LINK_NAMES.includes(link) ? [subcommandOfLink(link)] : [];
   return runSubcommand(SUBCOMMANDS, [...implied, ...typed]);
 }

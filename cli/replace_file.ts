@@ -1,13 +1,55 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Atomically writes files that contain credentials, such as kubeconfigs, with mode 0600.
+ * Atomically writes files that contain credentials, such as kubeconfigs, with mode 0600. Windows has
+ * no modes: there a file inherits the access rules of its folder.
  *
  * @module
  */
 
 import { basename, dirname, join } from "node:path";
 import { CodedError } from "../base/errors.ts";
+import { HOST, isFileBusy } from "./platform.ts";
+
+const RETRY_MS = 25;
+const MAX_WAIT_MS = 5_000;
+
+/** Repeats a file operation while another program is in its way. */
+function retryWhileBusy(operation: () => void, waitMs = MAX_WAIT_MS): void {
+  for (let waited = 0;; waited += RETRY_MS) {
+    try {
+      return operation();
+    } catch (error) {
+      const isBusy = error instanceof Deno.errors.AlreadyExists || isFileBusy(HOST, error);
+      if (!isBusy || waited >= waitMs) throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+    }
+  }
+}
+
+/**
+ * Runs a short change of a file while it holds `PATH.lock`. `kubectl` locks a kubeconfig in the same
+ * way, and it works on every platform and file system.
+ */
+export function withFileLock<T>(path: string, change: () => T, waitMs = MAX_WAIT_MS): T {
+  const lock = `${path}.lock`;
+  try {
+    Deno.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    retryWhileBusy(() => Deno.writeTextFileSync(lock, "", { createNew: true }), waitMs);
+  } catch (cause) {
+    if (cause instanceof Deno.errors.AlreadyExists) {
+      const advice = `if no other program is changing it, delete "${lock}"`;
+      throw new CodedError("aborted", `Cannot write file "${path}": it is locked; ${advice}`);
+    }
+    // A link in a read-only folder may lead to a writable file. If not, the write reports it.
+    return change();
+  }
+  try {
+    return change();
+  } finally {
+    retryWhileBusy(() => Deno.removeSync(lock));
+  }
+}
 
 /**
  * Replaces a file atomically, because it may contain the only keys to other clusters. A symbolic
@@ -25,13 +67,16 @@ export function replacePrivateFile(
     const target = followLinks(path);
     Deno.mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
     const name = join(dirname(target), `.${basename(target)}.${crypto.randomUUID()}`);
-    using file = Deno.openSync(name, { write: true, createNew: true, mode: 0o600 });
-    temporary = name;
-    const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
-    for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
-    file.syncSync();
-    prepare?.(temporary);
-    Deno.renameSync(temporary, target);
+    {
+      using file = Deno.openSync(name, { write: true, createNew: true, mode: 0o600 });
+      temporary = name;
+      const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
+      for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
+      file.syncSync();
+    }
+    prepare?.(name);
+    // Windows cannot replace a file while `kubectl` or a virus scanner reads it.
+    retryWhileBusy(() => Deno.renameSync(name, target));
   } catch (cause) {
     if (temporary !== undefined) Deno.removeSync(temporary);
     throw new CodedError("failedPrecondition", `Cannot write file "${path}"`, { cause });

@@ -9,9 +9,10 @@
 
 import { Command, CommanderError } from "commander";
 import { formatError } from "../base/errors.ts";
-import { moveLeadingOptions } from "./leading_options.ts";
+import { commandWords, moveLeadingOptions, renameTalosContext } from "./leading_options.ts";
 import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
+import { findPlatformRefusal, HOST } from "./platform.ts";
 import { prepareTerminal } from "./terminal.ts";
 
 /** The loader of each subcommand, by name. It receives the next word of the command line. */
@@ -31,7 +32,13 @@ export async function runSubcommand(
   typed: readonly string[],
 ): Promise<void> {
   sanitizeConsole();
-  const args = moveLeadingOptions(typed);
+  const args = renameTalosContext(moveLeadingOptions(typed));
+  const refusal = findPlatformRefusal(HOST, commandWords(args));
+  if (refusal !== undefined && !args.includes("--help") && !args.includes("-h")) {
+    console.error(`batuta: ${refusal}`);
+    Deno.exitCode = 2;
+    return;
+  }
   if (args[0] === "ctl") prepareTerminal();
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") revokeSystemInfo();

@@ -3,18 +3,15 @@
 /** Decrypts SOPS files with the age keys of the user, which are where `sops` looks for them. @module */
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { CodedError, formatError } from "../base/errors.ts";
 import { isSops } from "../lang/sops/detect.ts";
 import { binaryContentOf, type SopsFile, writeSops } from "../lang/sops/file.ts";
 import { readText } from "./input_file.ts";
+import { HOST, inConfigFolder } from "./platform.ts";
 
 function readKeys(): string {
-  const [home = "", named] = [Deno.env.get("HOME"), Deno.env.get("SOPS_AGE_KEY_FILE")];
-  const usual = Deno.build.os === "windows"
-    ? Deno.env.get("APPDATA") ?? ""
-    : join(home, Deno.build.os === "darwin" ? "Library/Application Support" : ".config");
-  const stored = join(Deno.env.get("XDG_CONFIG_HOME") || usual, "sops", "age", "keys.txt");
+  const named = HOST.variable("SOPS_AGE_KEY_FILE");
+  const stored = inConfigFolder(HOST, "sops", "age", "keys.txt") ?? "";
   const files = [...named ? [named] : [], ...existsSync(stored) ? [stored] : []];
   return [Deno.env.get("SOPS_AGE_KEY"), ...files.map((file) => readText(file))].join("\n");
 }

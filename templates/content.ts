@@ -150,7 +150,7 @@ class ContentReader {
     if (inline !== undefined) contents.set(item, inlineContent(item, key, inline, faults));
     if (!item.file) return;
     const text = await this.#readFile(item, "file", item.file);
-    const directory = item.file.startsWith("/") ? "" : faults.file.replace(/[^/]*$/, "");
+    const directory = item.file.startsWith("/") ? "" : faults.file.replace(/[^/\\]*$/, "");
     const file = directory + item.file.replace(/^\.\//, "");
     if (text === undefined) return;
     if (isSops(text)) {

@@ -46,8 +46,14 @@ jobs:
             dist/release
             dist/notes.md
 
+  client:
+    needs: build
+    uses: ./.github/workflows/client.yaml
+    with:
+      release: true
+
   publish:
-    needs: [ci, build]
+    needs: [ci, build, client]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -23,7 +23,7 @@ import { fleetCommand } from "./staged_upgrades/command.ts";
 import { historyCommands } from "./history/command.ts";
 import { joinTokenCommand } from "./join_token/command.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kubeconfig/command.ts";
-import { loginCommand, logoutCommand } from "./login/command.ts";
+import { contextCommand, loginCommand, logoutCommand } from "./login/command.ts";
 import { logsCommand, machineCommand } from "./machine/command.ts";
 import { kubernetesReleaseCommand } from "./kubernetes_release.ts";
 import { mediaCommand } from "./media.ts";
@@ -100,6 +100,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   whoami: whoamiCommand,
   login: loginCommand,
   logout: logoutCommand,
+  context: contextCommand,
   version: versionCommand,
   completion: completionCommand,
 };

@@ -5,7 +5,8 @@
 import { CodedError } from "../../base/errors.ts";
 import { oneLine } from "../../base/words.ts";
 import { sanitize } from "../output_write.ts";
-import { findTerminal, peekInput, type Terminal } from "../terminal.ts";
+import { findTerminal, peekInput } from "../terminal.ts";
+import type { Terminal } from "../terminal_access.ts";
 
 /** The option `--yes`. */
 export interface ConfirmOptions {

@@ -15,18 +15,22 @@ import { formatHostPort } from "../../lang/host_port.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { type Endpoint, parseEndpoint, serverOf } from "./endpoint.ts";
+import { decodeLeniently } from "../../lang/text_encoding.ts";
 import {
-  findKeyCa,
-  findKeyVariable,
-  findSigner,
-  type Login,
-  readLogins,
-} from "./login/credentials.ts";
+  type Endpoint,
+  parseEndpoint,
+  type Selection,
+  selectServer,
+  serverOf,
+} from "./endpoint.ts";
+import { findContextOf, getContext, type Login } from "./login/contexts.ts";
+import { findKeyCa, findKeyVariable, findSigner, openLogin } from "./login/credentials.ts";
 
 /** The options that select a server. */
 export type ConnectOptions = {
   readonly endpoint?: string | undefined;
+  /** The name of a saved context. */
+  readonly context?: string | undefined;
   /** File with the CA certificates that verify the server. */
   readonly ca?: string | undefined;
 };
@@ -45,10 +49,10 @@ async function dial(endpoint: Endpoint, ca: string | undefined, signal: AbortSig
 
 /** The saved login for a server. A CA file from the options overrides the saved CA. */
 export async function loginOf(server: string, options: ConnectOptions): Promise<Login> {
-  const login = readLogins().servers[server] ?? {};
+  const login = findContextOf(server) ?? {};
   const path = options.ca ?? Deno.env.get("BATUTA_CA");
   if (!path || !server.startsWith("https:")) return login;
-  const ca = await Deno.readTextFile(path).catch((cause) => {
+  const ca = await Deno.readFile(path).then(decodeLeniently).catch((cause) => {
     throw new CodedError("notFound", `Cannot read the CA file "${path}"`, { cause });
   });
   return { ...login, ca };
@@ -57,9 +61,15 @@ export async function loginOf(server: string, options: ConnectOptions): Promise<
 /**
  * Connects and trusts the CA certificates in `ca` (PEM); the caller closes the channel.
  *
+ * @param selection What selected the server, for the error.
  * @throws CodedError `unavailable` with advice when the server is unreachable.
  */
-export async function connectTo(server: string, ca?: string, signer?: Signer): Promise<Channel> {
+export async function connectTo(
+  server: string,
+  ca?: string,
+  signer?: Signer,
+  selection?: Selection,
+): Promise<Channel> {
   const target = parseEndpoint(server);
   const { hostname, port, secure } = target;
   const channel = createChannel({
@@ -76,22 +86,39 @@ export async function connectTo(server: string, ca?: string, signer?: Signer): P
     return channel;
   } catch (cause) {
     channel.close();
-    throw codeOf(cause) === "unavailable" ? unreachable(server, cause) : cause;
+    throw codeOf(cause) === "unavailable" ? unreachable(selection ?? { server }, cause) : cause;
   }
+}
+
+/**
+ * Connects with only what a context has saved, so that credentials in the environment never reach
+ * another server than the one they are for. The caller closes the channel.
+ */
+export async function connectToContext(name: string, caFile?: string): Promise<Channel> {
+  const { server, ca: saved, key } = getContext(name);
+  const ca = caFile ? (await loginOf(server, { ca: caFile })).ca : saved;
+  return await connectTo(server, ca, key && await openLogin(server, key));
+}
+
+/** Whether `--context` names a login, which as an option comes before the environment. */
+function usesOwnLogin({ context }: ConnectOptions): boolean {
+  return context !== undefined && getContext(context).key !== undefined;
 }
 
 /** Connects using the options, the environment and the saved logins; see {@linkcode connectTo}. */
 export async function openChannel(options: ConnectOptions): Promise<Channel> {
-  const server = serverOf(options);
+  const selection = selectServer(options);
+  const { server } = selection;
+  if (usesOwnLogin(options)) return await connectToContext(options.context ?? "", options.ca);
   const login = await loginOf(server, options);
   const signer = await findSigner(server, login);
   const keyCa = login.ca === undefined ? await findKeyCa() : undefined;
   try {
-    return await connectTo(server, login.ca ?? keyCa, signer);
+    return await connectTo(server, login.ca ?? keyCa, signer, selection);
   } catch (error) {
     if (keyCa === undefined || detailOf(error, "connectFailure") !== "tls") throw error;
     // The key stays usable after the server gets a certificate from a public CA.
-    return await connectTo(server, undefined, signer);
+    return await connectTo(server, undefined, signer, selection);
   }
 }
 
@@ -104,7 +131,8 @@ export async function withState<T>(
   try {
     return await work(createRemoteState(channel), channel);
   } catch (cause) {
-    if (codeOf(cause) !== "unauthenticated" || findKeyVariable() !== undefined) throw cause;
+    if (codeOf(cause) !== "unauthenticated") throw cause;
+    if (findKeyVariable() !== undefined && !usesOwnLogin(options)) throw cause;
     const message = `Not logged in; run "${sh`batuta ctl login ${serverOf(options)}`}"`;
     throw new CodedError("unauthenticated", message, { cause });
   } finally {
@@ -112,7 +140,10 @@ export async function withState<T>(
   }
 }
 
-function unreachable(server: string, cause: unknown): CodedError {
+function unreachable(
+  { server, variable, isCurrentContext }: Selection,
+  cause: unknown,
+): CodedError {
   const failure = detailOf(cause, "connectFailure");
   const advice = failure === "tls"
     ? 'if the server uses a self-signed CA, run the "ctl login --fingerprint" command that it printed at startup, or pass --ca'
@@ -120,10 +151,10 @@ function unreachable(server: string, cause: unknown): CodedError {
     ? 'a server with authentication requires https: run the "ctl login" command that it printed at startup'
     : 'check that "batuta serve" or "batuta lab" is running and listens on this address ' +
       "(api.bindAddress), or choose another server with --endpoint";
-  const why = readLogins().current === server
-    ? ' (from your login; "ctl logout" clears it)'
-    : Deno.env.get("OMNI_ENDPOINT") && !Deno.env.get("BATUTA_ENDPOINT")
-    ? " (OMNI_ENDPOINT is set)"
+  const why = isCurrentContext
+    ? ` (from your current context "${findContextOf(server)?.name}"; see "batuta ctl context list")`
+    : variable !== undefined && variable !== "BATUTA_ENDPOINT"
+    ? ` (${variable} is set)`
     : "";
   return new CodedError("unavailable", `Cannot reach the server at ${server}${why}; ${advice}`, {
     cause,

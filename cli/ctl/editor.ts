@@ -5,17 +5,18 @@
 import { childEnvironment } from "../../base/child_environment.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { readText } from "../input_file.ts";
+import { editorLaunch, editorOf, HOST } from "../platform.ts";
 import { usageError } from "../usage.ts";
 
 async function runEditor(path: string): Promise<void> {
-  const editor = Deno.env.get("VISUAL") || Deno.env.get("EDITOR") || "vi";
-  const [program = editor, ...args] = editor.split(/\s+/);
+  const editor = editorOf(HOST);
+  const { program, env, ...launch } = editorLaunch(HOST, path);
   let success: boolean;
   try {
     const child = new Deno.Command(program, {
-      args: [...args, path],
+      ...launch,
       clearEnv: true,
-      env: childEnvironment(),
+      env: { ...childEnvironment(), ...env },
       stdin: "inherit",
       stdout: "inherit",
       stderr: "inherit",
@@ -51,7 +52,9 @@ export async function editText(
     throw error;
   }
   try {
-    await apply(readText(path), path);
+    // An editor may save with Windows line endings, which alone are no change.
+    const after = readText(path);
+    await apply(before.includes("\r") ? after : after.replaceAll("\r\n", "\n"), path);
   } catch (error) {
     throw usageError(`your edit was not applied and is saved in ${path}: ${formatError(error)}`);
   }

@@ -4,7 +4,8 @@
 
 import { formatHostPort } from "../../lang/host_port.ts";
 import { usageError } from "../usage.ts";
-import { findKeyVariable, readLogins } from "./login/credentials.ts";
+import { getContext, readContexts } from "./login/contexts.ts";
+import { findKeyVariable } from "./login/credentials.ts";
 
 /** The default address of a server on the same host. */
 export const DEFAULT_ENDPOINT = "http://127.0.0.1:8080";
@@ -33,20 +34,57 @@ export function parseEndpoint(text: string): Endpoint {
   return { hostname, port, secure };
 }
 
-/**
- * The default server. `OMNI_ENDPOINT` belongs to a service account key; without a key it may be left
- * from `omnictl`, so the last login wins over it.
- */
-function findDefaultServer(): string | undefined {
-  const variable = (name: string) => Deno.env.get(name)?.trim() || undefined;
-  const omni = variable("OMNI_ENDPOINT");
-  return variable("BATUTA_ENDPOINT") ?? (findKeyVariable() && omni) ?? readLogins().current ?? omni;
+/** The options that name a server. */
+export interface ServerOptions {
+  readonly endpoint?: string | undefined;
+  readonly context?: string | undefined;
 }
 
-/** The URL of the selected server, in the normalized form that is the key of its saved login. */
-export function serverOf({ endpoint }: { readonly endpoint?: string | undefined }): string {
-  const { hostname, port, secure } = parseEndpoint(
-    endpoint ?? findDefaultServer() ?? DEFAULT_ENDPOINT,
-  );
+/** A server, and what selected it if no option did. */
+export interface Selection {
+  /** The URL in the normalized form that is the key of its context. */
+  readonly server: string;
+  readonly variable?: string;
+  readonly isCurrentContext?: boolean;
+}
+
+function normalize(url: string): string {
+  const { hostname, port, secure } = parseEndpoint(url);
   return `${secure ? "https" : "http"}://${formatHostPort({ host: hostname.toLowerCase(), port })}`;
+}
+
+/** The server of a URL as people copy it: without a scheme, or with the sign-in page's path. */
+export function serverOfUrl(url: string): string {
+  return normalize((url.includes("://") ? url : `https://${url.trim()}`).replace(/\/auth\/?$/, ""));
+}
+
+/** A URL and a context that disagree are refused, because either could be the wrong server. */
+function findNamed({ endpoint, context }: ServerOptions, sources: string): string | undefined {
+  const byUrl = endpoint === undefined ? undefined : normalize(endpoint);
+  const byName = context === undefined ? undefined : getContext(context).server;
+  if (byUrl === undefined || byName === undefined || byUrl === byName) return byUrl ?? byName;
+  throw usageError(`${sources} name different servers, ${byUrl} and ${byName}; keep one of them`);
+}
+
+/**
+ * Selects the server. `OMNI_ENDPOINT` belongs to a service account key; without a key it may be left
+ * from `omnictl`, so the current context wins over it.
+ */
+export function selectServer(options: ServerOptions): Selection {
+  const named = findNamed(options, "--endpoint and --context");
+  if (named !== undefined) return { server: named };
+  const [endpoint, context, omni] = ["BATUTA_ENDPOINT", "BATUTA_CONTEXT", "OMNI_ENDPOINT"]
+    .map((name) => Deno.env.get(name)?.trim() || undefined);
+  const server = findNamed({ endpoint, context }, "BATUTA_ENDPOINT and BATUTA_CONTEXT");
+  if (server) return { server, variable: endpoint ? "BATUTA_ENDPOINT" : "BATUTA_CONTEXT" };
+  const current = omni && findKeyVariable() ? undefined : readContexts().current;
+  if (current !== undefined) return { server: normalize(current), isCurrentContext: true };
+  return omni
+    ? { server: normalize(omni), variable: "OMNI_ENDPOINT" }
+    : { server: DEFAULT_ENDPOINT };
+}
+
+/** The URL of the selected server; see {@linkcode selectServer}. */
+export function serverOf(options: ServerOptions): string {
+  return selectServer(options).server;
 }

@@ -13,8 +13,9 @@ export function serverCommand(name: string, description: string): Command<[], Co
   return new Command(name).description(description)
     .option(
       "--endpoint <url>",
-      `URL of the server's API (default: the server you logged in to, or "${DEFAULT_ENDPOINT}")`,
+      `URL of the server's API (default: that of the current context, or "${DEFAULT_ENDPOINT}")`,
     )
+    .option("--context <context>", "use this saved context instead of the current one")
     .option("--ca <file>", "PEM file with the CA certificates to trust for an https endpoint");
 }
 

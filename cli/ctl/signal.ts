@@ -7,14 +7,15 @@
  */
 
 import { codeOf } from "../../base/errors.ts";
+import { HOST, stopSignals } from "../platform.ts";
 
-/** Runs `work` until it ends or until SIGINT or SIGTERM arrives, which is not an error. */
+/** Runs `work` until it ends or until a signal stops it, which is not an error. */
 export async function untilInterrupted(
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const controller = new AbortController();
   const stop = (): void => controller.abort();
-  const signals = ["SIGINT", "SIGTERM"] as const;
+  const signals = stopSignals(HOST);
   for (const name of signals) Deno.addSignalListener(name, stop);
   try {
     await work(controller.signal);

@@ -8,11 +8,11 @@
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { join } from "node:path";
 import { formatError } from "../../base/errors.ts";
 import { isSafeUrl } from "../../lang/config/address.ts";
 import { parseWebUrl } from "../../lang/config/values.ts";
 import { readText } from "../input_file.ts";
+import { HOST, ownConfigFile } from "../platform.ts";
 import { replacePrivateFile } from "../replace_file.ts";
 import { findEntry } from "../soul/folders.ts";
 import { readMapFile } from "../soul/input_values.ts";
@@ -21,10 +21,8 @@ import { type Credentials, KeeperClient } from "./client.ts";
 
 function pathOf(config: string | undefined): string {
   return config || Deno.env.get("SOULCTL_CONFIG") ||
-    join(
-      Deno.env.get("XDG_CONFIG_HOME") || join(Deno.env.get("HOME") ?? ".", ".config"),
-      "soul-stack/credentials.yaml",
-    );
+    (ownConfigFile(HOST, "soul-stack", "credentials.yaml") ??
+      ".config/soul-stack/credentials.yaml");
 }
 
 type Certificates = Pick<Credentials, "ca" | "cert" | "key">;

@@ -20,10 +20,13 @@ export async function makeHome(cleanup: AsyncDisposableStack): Promise<string> {
 export async function startWithTls(
   cleanup: AsyncDisposableStack,
   auth: object = {},
+  document: object = {},
 ): Promise<Secured & { readonly home: string; readonly link: string }> {
   const home = await makeHome(cleanup);
   const api = { bindAddress: "127.0.0.1:0", directory: `${home}/api` };
-  const server = cleanup.use(await startSecured({ api, auth: { enabled: true, ...auth } }));
+  const server = cleanup.use(
+    await startSecured({ ...document, api, auth: { enabled: true, ...auth } }),
+  );
   return { ...server, home, link: server.adminLink?.reveal() ?? "" };
 }
 

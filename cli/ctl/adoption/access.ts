@@ -15,7 +15,7 @@ import { readList } from "../usage.ts";
 /** The options that lead to the nodes. */
 export interface AccessOptions {
   readonly talosconfig?: string;
-  readonly context?: string;
+  readonly talosContext?: string;
   readonly fromControlplaneConfig?: string;
   readonly nodes?: readonly string[];
 }
@@ -38,7 +38,7 @@ export async function readAccess(options: AccessOptions, nowMs: number): Promise
   const nodes = [...new Set(readList(options.nodes))];
   nodes.forEach(parseNodeAddress);
   if (talosconfig !== undefined) {
-    return { ...await fromTalosconfig(talosconfig, options.context, nowMs), nodes };
+    return { ...await fromTalosconfig(talosconfig, options.talosContext, nowMs), nodes };
   }
   if (fromControlplaneConfig === undefined) {
     throw usageError(

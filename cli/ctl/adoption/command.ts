@@ -10,12 +10,15 @@ import { dryRunOption, serverCommand, timeoutOption, yesOption } from "../option
 export function adoptCommand(): CommandUnknownOpts {
   return serverCommand("adopt", "take over a running Talos cluster without a reboot or a reinstall")
     .option("--talosconfig <file>", "talosconfig of the cluster, with the role os:admin")
-    .option("--context <name>", "context in the talosconfig (default: its current context)")
+    .option(
+      "--talos-context <name>",
+      'context in the talosconfig (default: its current context); --context after "adopt" means this too',
+    )
     .addOption(
       new Option(
         "--from-controlplane-config <file>",
         "issue the credentials from this machine configuration of a control plane; needs --nodes",
-      ).conflicts(["talosconfig", "context"]),
+      ).conflicts(["talosconfig", "talosContext"]),
     )
     .option(
       "--nodes <addresses>",

@@ -3,11 +3,11 @@
 /** Merges a context into a kubeconfig file and preserves its other entries and comments. @module */
 
 import { existsSync } from "node:fs";
-import { delimiter } from "node:path";
 import { type Document, isMap, isSeq, parseDocument, YAMLSeq } from "yaml";
 import { CodedError } from "../../../base/errors.ts";
 import { parseYaml } from "../../../lang/yaml/parse.ts";
 import { readText } from "../../input_file.ts";
+import { HOST, splitPathList } from "../../platform.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 import { inKubeHome } from "./home.ts";
 
@@ -29,7 +29,7 @@ const LISTS = ["clusters", "users", "contexts"] as const;
 
 /** The file that `kubectl` would update: the first in `$KUBECONFIG` that exists, else the last. */
 export function chooseKubeconfig(list = ""): string {
-  const paths = list.split(delimiter).filter((path) => path !== "");
+  const paths = splitPathList(HOST, list);
   return paths.find((path) => existsSync(path)) ?? paths.at(-1) ?? inKubeHome("config");
 }
 

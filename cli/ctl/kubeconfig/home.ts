@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { join } from "node:path";
 import { CodedError } from "../../../base/errors.ts";
+import { homeVariable, HOST, inKubeFolder } from "../../platform.ts";
 
 /** A path under `~/.kube`. */
 export function inKubeHome(...parts: string[]): string {
-  const home = Deno.env.get("HOME") || Deno.env.get("USERPROFILE");
-  if (home) return join(home, ".kube", ...parts);
+  const path = inKubeFolder(HOST, ...parts);
+  if (path !== undefined) return path;
   throw new CodedError(
     "failedPrecondition",
-    "Cannot find ~/.kube: set HOME, the environment variable with your home directory",
+    `Cannot find ~/.kube: set ${
+      homeVariable(HOST)
+    }, the environment variable with your home directory`,
   );
 }

@@ -11,6 +11,7 @@ import { parseDuration } from "../../../lang/duration.ts";
 import { writeOutput } from "../../output_write.ts";
 import { isPacked } from "../../packed.ts";
 import { permissionsOf } from "../../permissions.ts";
+import { withFileLock } from "../../replace_file.ts";
 import { usageError } from "../../usage.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
@@ -30,22 +31,24 @@ interface KubeconfigOptions extends ConnectOptions {
 export async function runKubeconfig(
   cluster: string,
   file: string | undefined,
-  options: KubeconfigOptions,
+  given: KubeconfigOptions,
 ): Promise<void> {
+  // Another terminal may switch the current context while this command runs.
+  const options = { ...given, endpoint: serverOf(given) };
   const request = requestOf(options);
   const path = file ?? chooseKubeconfig(Deno.env.get("KUBECONFIG"));
   // Read the file first, so that no credentials are issued if it cannot be updated.
-  const present = path === "-" ? undefined : readKubeconfig(path);
+  if (path !== "-") readKubeconfig(path);
   const config = await fetchKubeconfig(cluster, options, request);
   if ("grantType" in request) {
     const [entry] = config.users;
     await cacheToken({ ...options, user: entry.name }, entry.user.token ?? "");
     entry.user = { exec: execOf(cluster, entry.name, options) };
   }
-  if (present === undefined) {
+  if (path === "-") {
     return writeOutput(stringify(config, { version: "1.1", lineWidth: 0 }));
   }
-  mergeKubeconfig(present, config, options.force);
+  withFileLock(path, () => mergeKubeconfig(readKubeconfig(path), config, options.force));
   console.log(`context "${config["current-context"]}" is selected in ${path}`);
 }
 
@@ -70,6 +73,10 @@ function requestOf({ serviceAccount, groups, ttl, breakGlass }: KubeconfigOption
   };
 }
 
+/**
+ * Names the server by its URL, which no change of contexts affects. The command is the executable or
+ * the runtime itself, never a script of npm: on Windows that is a batch file, which needs a shell.
+ */
 function execOf(cluster: string, user: string, options: ConnectOptions): unknown {
   const endpoint = serverOf(options);
   const ca = options.ca ?? (Deno.env.get("BATUTA_CA") || undefined);

@@ -13,7 +13,7 @@ import { sh } from "../../../base/shell.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
-import { readLogins } from "../login/credentials.ts";
+import { findContextOf } from "../login/contexts.ts";
 import { inKubeHome } from "./home.ts";
 
 /** The owner of a token. The kubeconfig user name contains the cluster and the identity. */
@@ -31,7 +31,7 @@ export async function cacheToken(holder: TokenOwner, token: string): Promise<voi
 
 /** Identifies the current login. A token from an earlier login was revoked with that login's key. */
 function loginMark(holder: TokenOwner): string {
-  return String(readLogins().servers[serverOf(holder)]?.key?.untilMs ?? 0);
+  return String(findContextOf(serverOf(holder))?.key?.untilMs ?? 0);
 }
 
 async function cachePath(holder: TokenOwner): Promise<string> {

@@ -17,10 +17,18 @@ import { openHttpConnection, readText } from "../../../rpc/http1/client.ts";
 import { dialTcp } from "../../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
 import { writeOutput } from "../../output_write.ts";
+import { browserLaunch, HOST } from "../../platform.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, connectTo, loginOf } from "../connect.ts";
-import { parseEndpoint, serverOf } from "../endpoint.ts";
-import { findKeyVariable, type Login, saveLogin } from "./credentials.ts";
+import { parseEndpoint, serverOf, serverOfUrl } from "../endpoint.ts";
+import {
+  checkContextName,
+  findContextOf,
+  type Login,
+  readContexts,
+  saveLogin,
+} from "./contexts.ts";
+import { findKeyVariable } from "./credentials.ts";
 
 /** Options of `login`. */
 export interface LoginOptions extends ConnectOptions {
@@ -63,11 +71,13 @@ async function fetchCa(server: string, given: string): Promise<string> {
 }
 
 function openBrowser(url: string): void {
-  const program = Deno.env.get("BROWSER") || (Deno.build.os === "darwin" ? "open" : "xdg-open");
   try {
+    // The URL comes from the server. Parsing it encodes quotes and spaces.
+    const { program, args } = browserLaunch(HOST, new URL(url).href);
     const streams = { stdin: "null", stdout: "null", stderr: "null" } as const;
-    new Deno.Command(program, { args: [url], clearEnv: true, env: childEnvironment(), ...streams })
-      .spawn().unref();
+    // On Windows, a child that is not detached ends with this process.
+    const options = { args, clearEnv: true, env: childEnvironment(), detached: true, ...streams };
+    new Deno.Command(program, options).spawn().unref();
   } catch {
     // No browser could be started. The user can still open the printed URL.
   }
@@ -89,12 +99,13 @@ async function revoke(server: string, { ca, key }: Login): Promise<void> {
   }
 }
 
-/** Logs in, and makes this server the default. */
+/** Logs in, and makes this server's context the current one. With a URL, `--context` names it. */
 export async function runLogin(url: string | undefined, options: LoginOptions): Promise<void> {
   const { fingerprint, identity: email = "", role } = options;
-  const named = url === undefined || url.includes("://") ? url : `https://${url}`;
-  // A URL copied from the browser ends with the path of the sign-in page.
-  const server = serverOf({ endpoint: named?.replace(/\/auth\/?$/, "") ?? options.endpoint });
+  const given = url === undefined ? options.endpoint : serverOfUrl(url);
+  const server = serverOf(given === undefined ? options : { endpoint: given });
+  const name = options.context?.trim();
+  if (name !== undefined) checkContextName(name, server, readContexts());
   const before = await loginOf(server, options);
   const ca = fingerprint === undefined ? before.ca : await fetchCa(server, fingerprint);
   const channel = await connectTo(server, ca);
@@ -114,21 +125,25 @@ export async function runLogin(url: string | undefined, options: LoginOptions): 
     console.error(`Confirm the key ${publicKeyId} in a browser:\n  ${loginUrl}`);
     if (options.browser && /^https?:\/\//.test(loginUrl)) openBrowser(loginUrl);
     const { identity } = await createClient(SignInService, channel).awaitKey({ publicKeyId });
-    saveLogin(server, { ca, key: { identity, armored, untilMs } });
+    saveLogin(server, { name, ca, key: { identity, armored, untilMs } });
     writeOutput(`logged in to ${server} as ${identity} until ${new Date(untilMs).toISOString()}\n`);
+    console.error(`The current context is now "${findContextOf(server)?.name}"`);
   } finally {
     channel.close();
   }
-  await revoke(server, { ...before, ca }).catch(warnOfUnrevokedKey);
+  await revokeOrWarn(server, { ...before, ca });
   const variable = findKeyVariable();
   if (variable !== undefined) console.error(`${variable} is set and is used instead of this login`);
 }
 
-function warnOfUnrevokedKey(error: unknown): void {
-  console.error(
-    `The key was deleted locally, but could not be revoked and stays valid until it expires: ${
-      formatError(error)
-    }`,
+/** Revokes the key of a login that is being deleted, also if its server is gone. */
+export async function revokeOrWarn(server: string, login: Login): Promise<void> {
+  await revoke(server, login).catch((error) =>
+    console.error(
+      `The key was deleted locally, but could not be revoked and stays valid until it expires: ${
+        formatError(error)
+      }`,
+    )
   );
 }
 
@@ -137,7 +152,7 @@ export async function runLogout(options: ConnectOptions): Promise<void> {
   const server = serverOf(options);
   const login = await loginOf(server, options);
   if (login.key === undefined) return writeOutput(`not logged in to ${server}\n`);
-  await revoke(server, login).catch(warnOfUnrevokedKey);
+  await revokeOrWarn(server, login);
   saveLogin(server, { ca: login.ca });
   writeOutput(`logged out of ${server}\n`);
 }

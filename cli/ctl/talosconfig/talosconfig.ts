@@ -13,11 +13,12 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
+import { homeVariable, HOST, inHome } from "../../platform.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
-import { replacePrivateFile } from "../../replace_file.ts";
+import { replacePrivateFile, withFileLock } from "../../replace_file.ts";
 
 interface TalosconfigOptions extends ConnectOptions {
   readonly breakGlass?: boolean;
@@ -33,16 +34,20 @@ export async function runTalosconfig(
   options: TalosconfigOptions,
 ): Promise<void> {
   const { breakGlass = false, force = false, file = defaultPath() } = options;
+  const read = () => readTalosconfig(file !== "-" && existsSync(file) ? readText(file) : "", file);
   // Read the file first, so that the cluster is not tainted if the file cannot be updated.
-  const present = readTalosconfig(file !== "-" && existsSync(file) ? readText(file) : "", file);
+  read();
   const { talosconfig } = await withState(options, async (state, channel) => {
     const metadata = word === undefined ? {} : { context: await getCluster(state, word) };
     return await createClient(ManagementService, channel).talosconfig({ breakGlass }, { metadata });
   });
   const text = new TextDecoder().decode(talosconfig);
   if (file === "-") return writeOutput(text);
-  const merged = mergeTalosconfig(present, readTalosconfig(text, serverOf(options)), force);
-  replacePrivateFile(file, writeYaml(merged));
+  const merged = withFileLock(file, () => {
+    const config = mergeTalosconfig(read(), readTalosconfig(text, serverOf(options)), force);
+    replacePrivateFile(file, writeYaml(config));
+    return config;
+  });
   console.log(`context "${merged.context}" is the current one in ${file}`);
   if (breakGlass) {
     console.error(
@@ -57,9 +62,11 @@ function defaultPath(): string {
   if (named) return named;
   const own = Deno.env.get("TALOS_HOME") ?? "";
   if (isAbsolute(own)) return join(own, "config");
-  const home = Deno.env.get("HOME");
-  if (!home) throw usageError("neither TALOSCONFIG nor HOME is set; specify a file with --file");
-  return join(home, ".talos", "config");
+  const path = inHome(HOST, ".talos", "config");
+  if (path !== undefined) return path;
+  throw usageError(
+    `neither TALOSCONFIG nor ${homeVariable(HOST)} is set; specify a file with --file`,
+  );
 }
 
 /** Parses a talosconfig as plain values, so that unknown keys are preserved. */

@@ -2,13 +2,14 @@
 
 /** Reads cluster templates from disk, and confines the files that they name. @module */
 
-import { dirname, join, relative, resolve, sep } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { mayHideDefinition } from "../../../lang/sops/detect.ts";
 import { type Fault, faultError, faultsOf } from "../../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
 import { isTemplate } from "../../../templates/parse.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
+import { HOST, isBelow } from "../../platform.ts";
 import { decryptWithUserKeys } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
 
@@ -34,10 +35,6 @@ export interface LoadedTemplates {
   readonly included: ReadonlySet<string>;
 }
 
-function isBelow(directory: string, path: string): boolean {
-  return relative(directory, path).split(sep)[0] !== "..";
-}
-
 /** The real path of a regular file below the allowed directory, which is relative to `base`. */
 function confine(path: string, base: string, allowedDir = "."): string {
   const [allowed, file] = [resolve(base, allowedDir), resolve(base, path)];
@@ -48,9 +45,9 @@ function confine(path: string, base: string, allowedDir = "."): string {
   let real: string;
   try {
     real = Deno.realPathSync(file);
-    if (!isBelow(Deno.realPathSync(allowed), real)) throw outside;
+    if (!isBelow(HOST, Deno.realPathSync(allowed), real)) throw outside;
   } catch (cause) {
-    if (cause === outside || !isBelow(allowed, file)) throw outside;
+    if (cause === outside || !isBelow(HOST, allowed, file)) throw outside;
     const problem = cause instanceof Deno.errors.NotFound ? "does not exist" : "is not readable";
     throw new CodedError("notFound", `file "${path}" ${problem} (${file})`);
   }
