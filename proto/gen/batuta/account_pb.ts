@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/account.proto.
  */
 export const file_batuta_account: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJYgZwcm90bzM");
+  fileDesc("ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJIkIKC0JlYXJlclRva2VuEhAKCGNsdXN0ZXJzGAEgAygJEhMKC2Rlc2NyaXB0aW9uGAIgASgJEgwKBHJ1bGUYAyABKAliBnByb3RvMw");
 
 /**
  * The account with whose permissions a controller acts on a resource. The server sets it at every
@@ -44,4 +44,37 @@ export type StoredAccount = Message<"batuta.StoredAccount"> & {
  */
 export const StoredAccountSchema: GenMessage<StoredAccount> = /*@__PURE__*/
   messageDesc(file_batuta_account, 0);
+
+/**
+ * Marks a PublicKey as a bearer token.
+ *
+ * @generated from message batuta.BearerToken
+ */
+export type BearerToken = Message<"batuta.BearerToken"> & {
+  /**
+   * If not empty, the token has a role only on these clusters.
+   *
+   * @generated from field: repeated string clusters = 1;
+   */
+  clusters: string[];
+
+  /**
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * The TokenExchangeRule that issued the token, if any.
+   *
+   * @generated from field: string rule = 3;
+   */
+  rule: string;
+};
+
+/**
+ * Describes the message batuta.BearerToken.
+ * Use `create(BearerTokenSchema)` to create a new message.
+ */
+export const BearerTokenSchema: GenMessage<BearerToken> = /*@__PURE__*/
+  messageDesc(file_batuta_account, 1);
 
