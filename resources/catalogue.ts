@@ -14,6 +14,7 @@ import { AccessPolicy } from "./auth/access_policy.ts";
 import { Identity } from "./auth/identity.ts";
 import { PublicKey } from "./auth/public_key.ts";
 import { SamlLabelRule } from "./auth/saml_label_rule.ts";
+import { TokenExchangeRule } from "./auth/token_exchange_rule.ts";
 import { SignIn } from "./auth/sign_in.ts";
 import { User } from "./auth/user.ts";
 import { CurrentUser } from "./auth/current_user.ts";
@@ -348,6 +349,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosUpgradeStatus,
   AccessPolicy,
   SamlLabelRule,
+  TokenExchangeRule,
   Identity,
   PublicKey,
   SignIn,

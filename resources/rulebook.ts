@@ -10,6 +10,7 @@
 import type { Change, ResourceType } from "../cosi/resource.ts";
 import { accessPolicyRules } from "./auth/access_policy_rules.ts";
 import { samlLabelRuleRules } from "./auth/saml_label_rule_rules.ts";
+import { tokenExchangeRuleRules } from "./auth/token_exchange_rule_rules.ts";
 import { backupRules } from "./backup/backup_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
@@ -54,6 +55,7 @@ import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgr
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
   samlLabelRuleRules,
+  tokenExchangeRuleRules,
   clusterRules,
   ...backupRules,
   ...rotationRules,

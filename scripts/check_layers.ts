@@ -93,6 +93,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE], ["daemon/"]],
   "access/": [["signature/"], ["accounts/"], ["permissions/"], ["audit/"], ["sign_in/"], [
     "issuer/",
+    "tokens/",
   ]],
   "ui/": [["core/"], ["app/", "headlamp/", "keeper/", "manual/"]],
   "ui/keeper/": [["api/"], ["parts/"], ["input/"], ["runs/"], [

@@ -10,7 +10,8 @@ import { revokeKey } from "./keys.ts";
 import { enrol } from "./testing.ts";
 import { systemClock as clock } from "../../base/clock.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
-import { tokenIdOf, Tokens } from "../issuer/tokens.ts";
+import { Tokens } from "../issuer/tokens.ts";
+import { tokenIdOf } from "../signature/bearer.ts";
 import { getAccount } from "./users.ts";
 
 Deno.test("revokeKey() revokes the tokens and links of that key, and of no other key", async () => {

@@ -79,7 +79,8 @@ export async function pruneAccounts(state: StateCore, nowMs: number): Promise<vo
       !users.has(metadata.labels[LABEL_USER_ID] ?? "");
     await removeWhere(state, User, ({ metadata }) => !users.has(metadata.id));
     await removeWhere(state, PublicKey, (key) => {
-      const keptMs = kindOf(key.spec.identity?.email ?? "") === "user" ? 0 : EXPIRED_KEPT_MS;
+      const isRenewed = kindOf(key.spec.identity?.email ?? "") === "user" || key.spec.bearer?.rule;
+      const keptMs = isRenewed ? 0 : EXPIRED_KEPT_MS;
       return isOrphan(key) || key.metadata.phase !== "running" || expiryOf(key) + keptMs <= nowMs;
     });
     await removeWhere(state, IdentityLastActive, isOrphan);

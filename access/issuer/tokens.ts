@@ -8,7 +8,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { type Clock, earliestMs } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
@@ -20,6 +19,7 @@ import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
 import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { type Principal, reloadPrincipal } from "../permissions/principal.ts";
+import { tokenIdOf } from "../signature/bearer.ts";
 import { createSigningKey, type SigningKey } from "./signing_key.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 
@@ -36,7 +36,7 @@ const MAX_TOKENS_PER_ACCOUNT = 5_000;
 export interface TokenRequest {
   readonly principal: Principal;
   readonly cluster: string;
-  /** Acts as another Kubernetes user. Such a token stays valid after the requesting key expires. */
+  /** Acts as another Kubernetes user. Such a token outlasts a requesting key, but no bearer token. */
   readonly as?: { readonly user: string; readonly groups: string[]; readonly lifetimeMs: number };
   /** The nonce that the OIDC client expects in the token. */
   readonly nonce?: string | undefined;
@@ -49,11 +49,6 @@ export interface TokensOptions {
   readonly clock: Clock;
   readonly issuerUrl: string;
   readonly findPrincipal: (identity: string) => Principal | undefined;
-}
-
-/** The ID of a token's resource: 128 bits of its hash. */
-export function tokenIdOf(token: string): string {
-  return createHash("sha256").update(token).digest("hex").slice(0, 32);
 }
 
 /** The tokens of one server. Callers must check authorization first. */
@@ -89,6 +84,13 @@ export class Tokens {
     const expiresMs = as === undefined
       ? Math.min(nowMs + PERSONAL_LIFETIME_MS, keyExpiresMs)
       : nowMs + as.lifetimeMs;
+    if (principal.bearer && expiresMs > keyExpiresMs) {
+      throw new CodedError(
+        "permissionDenied",
+        "Cannot issue a kubeconfig that outlasts your bearer token, which expires at " +
+          `${new Date(keyExpiresMs).toISOString()}: choose a shorter ttl`,
+      );
+    }
     const token = await this.key.sign({
       iss: issuer ?? issuerUrl,
       aud: CLIENT_ID,
@@ -99,7 +101,9 @@ export class Tokens {
       nonce,
       cluster,
     });
-    const subject = as === undefined ? { keyId } : { user: as.user, groups: as.groups };
+    const subject = as === undefined
+      ? { keyId }
+      : { user: as.user, groups: as.groups, keyId: principal.bearer ? keyId : "" };
     const spec = {
       cluster,
       clusterUuid,

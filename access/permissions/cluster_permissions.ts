@@ -2,7 +2,7 @@
 
 /**
  * Computes a caller's permissions on a cluster: the account's role, raised by the access policy and
- * capped by the role of the signing key.
+ * capped by the role of the signing key, or by the role and clusters of the bearer token.
  *
  * @module
  */
@@ -30,12 +30,23 @@ const compiled = new WeakMap<object, { all: Grant[]; own: WeakMap<object, Grant[
 const NO_GRANTS: readonly Grant[] = [];
 
 /**
- * The rules that match a principal. The list is cached until the policy or the Identity changes.
+ * The rules that match a principal. A token that is limited to clusters has its account's role as
+ * one more rule, and every rule is limited to those clusters.
  */
-export function grantsOf(
-  state: StateView,
-  { kind, identity, labels }: Principal,
-): readonly Grant[] {
+export function grantsOf(state: StateView, principal: Principal): readonly Grant[] {
+  const granted = policyGrantsOf(state, principal);
+  const { bearer } = principal;
+  if (bearer === undefined || bearer.clusters.length === 0) return granted;
+  const all = () => true;
+  const own = { role: bearer.accountRole, groups: [], hasUser: all, hasCluster: all, clusters: "" };
+  return [own, ...granted].map((grant) => ({
+    ...grant,
+    hasCluster: (cluster) => bearer.clusters.includes(cluster.name) && grant.hasCluster(cluster),
+  }));
+}
+
+/** The list is cached until the policy or the Identity changes. */
+function policyGrantsOf(state: StateView, { kind, identity, labels }: Principal): readonly Grant[] {
   // A rule for "*" applies to users and service accounts, never to providers.
   if (kind === "provider" || kind === "anonymous") return NO_GRANTS;
   const policy = peekResource(state, AccessPolicy, ACCESS_POLICY_ID);
@@ -73,12 +84,18 @@ export function permissionsOn(
 export function lacksRole(
   action: string,
   wanted: Role,
-  { identity, role, cluster }: { identity: string; role: Role; cluster?: string | undefined },
+  { identity, role, cluster, bearer }: Pick<Principal, "identity" | "role" | "bearer"> & {
+    cluster?: string | undefined;
+  },
 ): CodedError {
+  const limit = bearer?.clusters.length
+    ? `, which is limited to ${bearer.clusters.join(", ")}`
+    : "";
+  const token = bearer ? ` with this token${limit}` : "";
   const where = cluster ? ` on the cluster ${JSON.stringify(cluster)}` : "";
   return new CodedError(
     "permissionDenied",
     `Cannot ${action}: it needs the role ${wanted === "Auditor" ? "Auditor or Admin" : wanted}` +
-      `${where}, and "${nameOf(identity)}" has ${role}`,
+      `${where}, and "${nameOf(identity)}" has ${role}${token}`,
   );
 }

@@ -32,6 +32,7 @@ const SERVICES: Readonly<
   "batuta.NotificationService": "Admin",
   "batuta.SecretService": "None",
   "batuta.StagedUpgradeService": "None",
+  "batuta.TokenService": { Create: "Admin", List: "Admin", Revoke: "None", Exchange: "nothing" },
   "batuta.TrialService": "None",
   "batuta.view.v1.ViewService": "None",
   "batuta.view.v1.PreviewService": "None",

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Defines the principal (the authenticated caller), and authenticates signed calls against stored
- * keys.
+ * Defines the principal (the authenticated caller), and authenticates signed calls and bearer tokens
+ * against stored keys.
  *
  * @module
  */
 
+import { instantMs } from "../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { type AccountKind, identityOf } from "../../resources/auth/names.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { findRole, lowerRole, type Role } from "../../resources/auth/roles.ts";
+import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { expiryOf, type StoredKey } from "../accounts/keys.ts";
 import { type Account, findAccount } from "../accounts/users.ts";
@@ -23,11 +25,13 @@ export interface Principal extends Omit<Account, "kind"> {
   readonly kind: AccountKind | "anonymous";
   /** The hash of the session cookie, for a browser call. */
   readonly session?: string;
-  /** The ID of the key that signed the call. */
+  /** The ID of the key that signed the call, or of its bearer token. */
   readonly keyId?: string;
   readonly keyExpiresMs?: number;
   /** The highest role that the key may use on any cluster; `role` is already capped by it. */
   readonly keyRole?: Role;
+  /** Set for a bearer token. If it names clusters, `role` is None. */
+  readonly bearer?: { readonly clusters: readonly string[]; readonly accountRole: Role };
 }
 
 /** The principal of every caller when authentication is disabled. */
@@ -43,10 +47,15 @@ export const ANONYMOUS: Principal = {
 function holderOf(state: StateView, keyId: string, nowMs: number): Principal {
   const key = peekResource(state, PublicKey, keyId);
   if (key?.metadata.phase !== "running") throw notAuthenticated("the key was revoked");
+  const { bearer } = key.spec;
+  if (bearer?.rule && !hasRule(state, key, bearer.rule)) {
+    throw notAuthenticated("the TokenExchangeRule that issued the token was deleted");
+  }
   if (!key.spec.confirmed) throw notAuthenticated("the key was not confirmed on the sign-in page");
   const keyExpiresMs = expiryOf(key);
   if (keyExpiresMs <= nowMs) {
-    throw notAuthenticated(`the key expired at ${new Date(keyExpiresMs).toISOString()}`);
+    const time = new Date(keyExpiresMs).toISOString();
+    throw notAuthenticated(`the ${bearer ? "token" : "key"} expired at ${time}`);
   }
   const account = sameAccount(
     state,
@@ -54,7 +63,27 @@ function holderOf(state: StateView, keyId: string, nowMs: number): Principal {
     key.metadata.labels[LABEL_USER_ID],
   );
   const keyRole = key.spec.role === "" ? "Admin" : findRole(key.spec.role) ?? "None";
-  return { ...account, role: lowerRole(account.role, keyRole), keyId, keyExpiresMs, keyRole };
+  const role = lowerRole(account.role, keyRole);
+  const holder = { ...account, role, keyId, keyExpiresMs, keyRole };
+  if (bearer === undefined) return holder;
+  const { clusters } = bearer;
+  return {
+    ...holder,
+    role: clusters.length > 0 ? "None" : role,
+    bearer: { clusters, accountRole: account.role },
+  };
+}
+
+/** A later rule with the same name does not revive the tokens of a deleted one. */
+function hasRule(state: StateView, { metadata }: StoredKey, name: string): boolean {
+  const rule = peekResource(state, TokenExchangeRule, name)?.metadata;
+  return rule?.phase === "running" && instantMs(rule.created) <= instantMs(metadata.created);
+}
+
+/** The principal of the bearer token with this ID. Throws `unauthenticated`. */
+export function authenticateBearer(state: StateView, id: string, nowMs: number): Principal {
+  if (peekResource(state, PublicKey, id)?.spec.bearer) return holderOf(state, id, nowMs);
+  throw notAuthenticated("the bearer token is unknown; it may be incomplete, expired or revoked");
 }
 
 function sameAccount(state: StateView, identity: string, userId: string | undefined): Account {
@@ -96,7 +125,7 @@ export function authenticate(
   nowMs: number,
 ): Principal | Promise<Principal> {
   const key = peekResource(state, PublicKey, keyId);
-  const verdict = key?.spec.identity?.email === identityOf(name) &&
+  const verdict = key?.spec.identity?.email === identityOf(name) && !key.spec.bearer &&
     verifierOf(key)(text, signature);
   const conclude = (isRight: boolean): Principal => {
     if (isRight) return holderOf(state, keyId, nowMs);

@@ -18,6 +18,7 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { localPartOf } from "../../resources/auth/names.ts";
 import { higherRole, satisfies } from "../../resources/auth/roles.ts";
+import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { PROVIDER_NAMESPACE_PREFIX } from "../../resources/namespaces.ts";
 import {
   FOR_ADMINS,
@@ -25,6 +26,7 @@ import {
   permissionsOf,
   type TypePermissions,
 } from "../../resources/permissions.ts";
+import { refuseBearer } from "./bearer_limits.ts";
 import { clusterOf, clusterScope } from "./cluster_scope.ts";
 import type { Principal } from "./principal.ts";
 import { providerScope } from "./provider_scope.ts";
@@ -99,6 +101,9 @@ export class ResourceAuthorizer {
   check(state: StateView, principal: Principal, request: ResourceRequest): void {
     const share = this.scopeOf(state, principal, request);
     const { verb, target, draft } = request;
+    if (target.type === TokenExchangeRule.type && (verb === "create" || verb === "update")) {
+      refuseBearer(principal, `${verb} ${target.type}`);
+    }
     if (share === undefined || verb === "list" || target.id === undefined) return;
     const ref = refOf(target, target.id);
     const stored = state.peek(ref);

@@ -29,13 +29,15 @@ async function revoke(
 ): Promise<void> {
   const caller = authorizer.principalOf(call);
   const owner = peekResource(state, PublicKey, id)?.metadata.labels[LABEL_USER_ID];
-  if (owner === undefined || (owner !== caller.userId && caller.role !== "Admin")) {
+  // A token with limits must not revoke the other keys of its account.
+  const isOwn = caller.bearer ? id === caller.keyId : owner === caller.userId;
+  if (owner === undefined || (!isOwn && caller.role !== "Admin")) {
     throw new CodedError(
       "notFound",
       "Cannot revoke the key: you have no key with this ID among your login keys",
     );
   }
-  const isLogout = id === caller.keyId && call.metadata.has(LOGOUT_ENTRY);
+  const isLogout = id === caller.keyId && !caller.bearer && call.metadata.has(LOGOUT_ENTRY);
   await (isLogout ? removeKey : revokeKey)(state, id);
   authorizer.audit(call, caller, { type: "destroy", resourceType: PublicKey.type, resourceId: id });
 }

@@ -64,7 +64,7 @@ function readSignature(metadata: Metadata, nowMs: number): Omit<Claim, "text"> {
   if (!metadata.has(ENTRIES.signature)) {
     throw notAuthenticated(
       "the call is not signed; sign in, or put the key of a service account into " +
-        "OMNI_SERVICE_ACCOUNT_KEY",
+        'OMNI_SERVICE_ACCOUNT_KEY, or send its token as "Authorization: Bearer batuta_sa_..."',
     );
   }
   const [version, name, keyId, encoded, further] = single(metadata, ENTRIES.signature).split(" ");

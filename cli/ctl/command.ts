@@ -39,6 +39,7 @@ import { sourceCommand } from "./git_sources/command.ts";
 import { supportCommand } from "./support.ts";
 import { talosconfigCommand } from "./talosconfig/command.ts";
 import { templateCommand } from "./template/command.ts";
+import { tokenCommand } from "./token/command.ts";
 import { versionCommand } from "./version.ts";
 
 function completionCommand(): CommandUnknownOpts {
@@ -97,6 +98,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   autoscaler: autoscalerCommand,
   user: userCommand,
   serviceaccount: serviceAccountCommand,
+  token: tokenCommand,
   whoami: whoamiCommand,
   login: loginCommand,
   logout: logoutCommand,

@@ -32,13 +32,14 @@ export function showLastActive(active: Resource<typeof IdentityLastActive> | und
   return showTime(active?.spec.lastActive);
 }
 
-/** The keys of an account, sorted by expiration time, earliest first. */
+/** The keys of an account without its tokens, sorted by expiration time, earliest first. */
 export function showKeys(
   keys: readonly Resource<typeof PublicKey>[],
   uses: readonly Resource<typeof PublicKeyLastActive>[],
 ): ShownKey[] {
   const lastUses = new Map(uses.map(({ metadata, spec }) => [metadata.id, spec.lastUsed]));
-  return keys.filter(({ metadata }) => metadata.phase === "running").map(({ metadata, spec }) => ({
+  const shown = keys.filter(({ metadata, spec }) => metadata.phase === "running" && !spec.bearer);
+  return shown.map(({ metadata, spec }) => ({
     id: metadata.id,
     armored: new TextDecoder().decode(spec.publicKey),
     expiration: spec.expiration,

@@ -13,7 +13,7 @@ import { OF_ACCOUNTS } from "../permissions.ts";
 /** On a PublicKey and its PublicKeyLastActive: the identity that owns the key. */
 export const LABEL_IDENTITY = "identity";
 
-/** A public key that verifies an account's signed requests. */
+/** A public key that verifies an account's signed requests, or the hash of a bearer token. */
 export const PublicKey = defineResource({
   type: "PublicKeys.omni.sidero.dev",
   namespace: "default",

@@ -26,20 +26,11 @@ import {
 } from "../../access/permissions/methods.ts";
 import { OpenStreams } from "../../access/permissions/open_streams.ts";
 import type { ClusterGrant } from "../../access/permissions/policy.ts";
-import {
-  ANONYMOUS,
-  authenticate,
-  type Principal,
-  reloadPrincipal,
-} from "../../access/permissions/principal.ts";
+import { ANONYMOUS, type Principal, reloadPrincipal } from "../../access/permissions/principal.ts";
 import { ResourceAuthorizer } from "../../access/permissions/resource_permissions.ts";
 import type { SessionSite } from "../../access/sign_in/sessions.ts";
 import type { Scope } from "../../access/permissions/scope.ts";
-import {
-  claimOfCall,
-  claimOfRequest,
-  notAuthenticated,
-} from "../../access/signature/signed_call.ts";
+import { notAuthenticated } from "../../access/signature/signed_call.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
@@ -54,13 +45,8 @@ import type { HttpRequest } from "../../rpc/http1/routes.ts";
 import { classifyHost } from "../../lang/config/address.ts";
 import { admitAnonymous, needsAccounts } from "./anonymous.ts";
 import { createAvailability } from "./availability.ts";
-import {
-  authenticateCookie,
-  checkOrigin,
-  isOfOwnPage,
-  type Origins,
-  stillSignedIn,
-} from "./browsers.ts";
+import { checkOrigin, type Origins, stillSignedIn } from "./browsers.ts";
+import { credentialOf } from "./credentials.ts";
 import { checkMethod } from "./method_check.ts";
 
 /** Authentication is enabled, or it is disabled on a loopback port or on a public port. */
@@ -153,8 +139,7 @@ export class Authorizer {
         "Cannot serve this path: no role is allowed to access it, because no permission rule covers this API path",
       );
     }
-    const state = this.#state;
-    const nowMs = this.#clock.nowMs();
+    const { claimed, verify } = credentialOf(this.#site, this.origins, caller);
     const enter = (principal: Principal): void => {
       this.#principals.set(caller, principal);
       this.#seen.set(principal.keyId ?? principal.userId, principal);
@@ -163,19 +148,14 @@ export class Authorizer {
       if (isStream && !isPage) this.#streams.add(principal, caller);
       this.#demand(principal, (current) => checkMethod(current, caller, need), principal);
     };
-    if (!isPage && isOfOwnPage(this.origins, caller)) {
-      return enter(authenticateCookie(this.#site, caller));
-    }
-    const claim = isPage ? claimOfRequest(caller, nowMs) : claimOfCall(caller, nowMs);
     const refuse = (error: unknown): never => {
       // The claim is unverified, so it is not recorded as a principal.
-      const claimed = { identity: claim.name.slice(0, 256), fingerprint: claim.keyId.slice(0, 64) };
-      this.#auditRefusal(caller, undefined, error, claimed);
+      if (claimed !== undefined) this.#auditRefusal(caller, undefined, error, claimed);
       throw error;
     };
     let proven: Principal | Promise<Principal>;
     try {
-      proven = authenticate(state, claim, nowMs);
+      proven = verify();
     } catch (error) {
       return refuse(error);
     }

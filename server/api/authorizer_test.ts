@@ -101,6 +101,7 @@ const WRITABLE = [
   "ServerBackupRequests.batuta.altlinux.org",
   "SharedUUIDs.batuta.altlinux.org",
   "StagedUpgradeConfigs.batuta.altlinux.org",
+  "TokenExchangeRules.batuta.altlinux.org",
 ];
 
 /** The documented read-only types, in addition to all controller outputs. */

@@ -9,6 +9,7 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
+import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { auditedSettingsOf } from "./audited_settings.ts";
@@ -21,6 +22,7 @@ const MAX_SPEC_BYTES = 16_384;
 const AUDITED_ADMIN_TYPES: readonly ResourceType[] = [
   Policy,
   NotificationSilence,
+  TokenExchangeRule,
 ];
 
 function specOf(type: ResourceType, { protoSpec }: ResourceDraft): unknown {

@@ -2,6 +2,7 @@
 
 /** Checks that an authenticated caller may call a gRPC method or request an HTTP path. @module */
 
+import { isCredentialMethod, refuseBearer } from "../../access/permissions/bearer_limits.ts";
 import { lacksRole } from "../../access/permissions/cluster_permissions.ts";
 import { isProviderMethod } from "../../access/permissions/methods.ts";
 import type { Principal } from "../../access/permissions/principal.ts";
@@ -15,6 +16,7 @@ export function checkMethod(principal: Principal, { path, metadata }: Caller, wa
   const action = `call ${path.slice(path.lastIndexOf("/") + 1)}`;
   if (principal.kind !== "provider") {
     if (!satisfies(principal.role, wanted)) throw lacksRole(action, wanted, principal);
+    if (principal.bearer && isCredentialMethod(path)) refuseBearer(principal, action);
   } else if (!isProviderMethod(path)) {
     throw new CodedError(
       "permissionDenied",

@@ -18,6 +18,7 @@ const PATTERNS: readonly RegExp[] = [
   /(-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY-----)[^-]+/g,
   // PEM in base64, as Talos writes keys, and JSON web tokens.
   /()\b(?:LS0tLS1CRUdJTi|eyJ)[\w+/=.-]{20,}/g,
+  /(\bbatuta_sa_)[0-9a-f]{64}/g,
   /(:\/\/)[^\s/"]{1,512}(?=@)/g,
   /(\b(?:Bearer|Basic) )[\w+/=.~-]{8,}/g,
   /((?:password|passwd|passphrase|secret|token|(?:auth|api|access|private)[-_]?key)\\?"?[=:] ?\\?")[^"\\\n]+/gi,

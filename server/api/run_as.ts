@@ -10,6 +10,7 @@
  */
 
 import { create, equals, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
+import { refuseLimitedBearer } from "../../access/permissions/bearer_limits.ts";
 import type { Principal } from "../../access/permissions/principal.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
@@ -33,6 +34,7 @@ export function principalOfStored(
 
 function chooseAccount(authorizer: Authorizer, caller: Caller, name = ""): Principal {
   const editor = authorizer.principalOf(caller);
+  refuseLimitedBearer(editor);
   if (name === "") return editor;
   authorizer.require(editor, "Admin");
   const named = authorizer.findPrincipal(name);

@@ -47,6 +47,8 @@ function accountExpiries(state: StateView): Expiry[] {
   for (const key of listResources(state, PublicKey)) {
     const identity = key.spec.identity?.email ?? "";
     if (kindOf(identity) === "user" || key.metadata.phase !== "running") continue;
+    // A CI job gets a new token each time.
+    if (key.spec.bearer?.rule) continue;
     ends.set(identity, Math.max(ends.get(identity) ?? 0, expiryOf(key)));
   }
   return Array.from(ends, ([identity, expiresMs]) => (

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Carries revocations across a restore: machines, join tokens, API keys and Kubernetes tokens.
+ * Carries revocations across a restore: machines, join tokens, keys with bearer tokens, and
+ * Kubernetes tokens.
  *
  * `state restore` compares the backup with the state that it replaces, and stores the result in the
  * restore marker. The server applies it before it admits a machine or a client.
@@ -22,6 +23,7 @@ import {
 } from "../../cosi/typed.ts";
 import { Identity } from "../../resources/auth/identity.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
+import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { User } from "../../resources/auth/user.ts";
 import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
@@ -54,6 +56,7 @@ const TYPES: readonly ResourceType[] = [
   MachineRevocation,
   PublicKey,
   ServerIdentity,
+  TokenExchangeRule,
   User,
 ];
 
@@ -137,6 +140,9 @@ export async function findAccessChanges(
     ],
     warnings: [
       ...deleted(Identity).map(({ metadata }) => `the deleted account ${metadata.id} is back`),
+      ...deleted(TokenExchangeRule).map(({ metadata }) =>
+        `the deleted TokenExchangeRule ${metadata.id} is back`
+      ),
       ...findRoleChanges(backup, replaced),
       ...deleted(Link).map(({ metadata }) => `the removed machine ${metadata.id} can join again`),
       ...doubt === undefined ? [] : [

@@ -12,6 +12,7 @@ import type { IdentityProvider } from "../../access/sign_in/provider.ts";
 import { createSamlProvider } from "../../access/sign_in/saml.ts";
 import { createSignInServices } from "../../access/sign_in/services.ts";
 import type { SignInContext } from "../../access/sign_in/site.ts";
+import { createBearerTokenService } from "../../access/tokens/service.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createHttpClient } from "../../base/http_client.ts";
 import { Secret } from "../../base/redact.ts";
@@ -19,6 +20,7 @@ import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
 import { rawService, type Service } from "../../rpc/grpc/service.ts";
 import type { HttpRoutes } from "../../rpc/http1/routes.ts";
 import { parseCaBundle } from "../../rpc/stream/client_certificate.ts";
@@ -65,7 +67,10 @@ export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore
   startReconcilers(context, state, sweep);
   const first = links.createFirst();
   return {
-    services: createSignInServices(site, links, confirmations),
+    services: [
+      ...createSignInServices(site, links, confirmations),
+      createBearerTokenService(site, config.auth.maxServiceKeyLifetime),
+    ],
     http: { ...pages, ...forAll },
     adminLink: first === undefined ? undefined : new Secret(first),
   };
@@ -78,7 +83,7 @@ function refusingServices(): Service[] {
       "This server has no accounts (auth.enabled is false): call it without a login or an identity",
     );
   };
-  return [AuthService, SignInService].map(({ typeName, methods }) =>
+  return [AuthService, SignInService, TokenService].map(({ typeName, methods }) =>
     rawService(typeName, Object.fromEntries(methods.map(({ name }) => [name, { unary }])))
   );
 }

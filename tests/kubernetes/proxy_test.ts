@@ -6,7 +6,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import * as oidc from "openid-client";
 import { revokeKey } from "../../access/accounts/keys.ts";
 import { destroyAccount, setRole } from "../../access/accounts/users.ts";
-import { tokenIdOf } from "../../access/issuer/tokens.ts";
+import { tokenIdOf } from "../../access/signature/bearer.ts";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
 import { KubernetesTokenService } from "../../proto/gen/batuta/kubernetes_pb.ts";

@@ -47,6 +47,7 @@ export function serviceAccountCommand(): CommandUnknownOpts {
       .argument("<name>", NAME_HELP)
       .addOption(roleOption())
       .addOption(ttlOption())
+      .option("--no-key", "create no key, for an account that uses only bearer tokens")
       .action(async (name, options) => (await load()).runCreate(name, options)),
     serverCommand(
       "renew",

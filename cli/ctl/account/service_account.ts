@@ -69,9 +69,16 @@ async function listKeys(management: Management) {
 }
 
 /** Creates a service account with its first key. */
-export function runCreate(name: string, options: KeyOptions & RoleOptions): Promise<void> {
+export async function runCreate(
+  name: string,
+  options: KeyOptions & RoleOptions & { readonly key: boolean },
+): Promise<void> {
   const role = readRole(options.role);
-  return issue(
+  if (!options.key) {
+    await withManagement(options, (management) => management.createServiceAccount({ name, role }));
+    return writeOutput(`service account "${name}" created\n`);
+  }
+  await issue(
     name,
     options,
     (management, armoredPgpPublicKey) =>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The credentials of `batuta ctl`: a service account key from the environment, or a saved login.
+ * The credentials of `batuta ctl`: a token or service account key from the environment, or a saved
+ * login.
  *
  * @module
  */
@@ -12,12 +13,12 @@ import { sh } from "../../../base/shell.ts";
 import type { Login } from "./contexts.ts";
 
 /**
- * The environment variables for a service account key, in the order in which `omnictl` and
- * `talosctl` check them.
+ * The environment variables for a bearer token, and for a service account key in the order in which
+ * `omnictl` and `talosctl` check them.
  */
-const KEY_VARIABLES = ["SIDERO_SERVICE_ACCOUNT_KEY", "OMNI_SERVICE_ACCOUNT_KEY"];
+const KEY_VARIABLES = ["BATUTA_TOKEN", "SIDERO_SERVICE_ACCOUNT_KEY", "OMNI_SERVICE_ACCOUNT_KEY"];
 
-/** The name of the environment variable that contains a service account key, if one is set. */
+/** The name of the environment variable that contains a token or a key, if one is set. */
 export function findKeyVariable(): string | undefined {
   return KEY_VARIABLES.find((name) => Deno.env.get(name));
 }
@@ -34,6 +35,9 @@ export async function findKeyCa(): Promise<string | undefined> {
 export async function findSigner(server: string, { key }: Login): Promise<Signer | undefined> {
   const variable = findKeyVariable();
   if (variable === undefined) return key && await openLogin(server, key);
+  if (variable === "BATUTA_TOKEN") {
+    return (await import("./bearer.ts")).bearerSigner(server, Deno.env.get(variable) ?? "");
+  }
   const { decodeServiceKey, openSigner } = await import("../../../access/signature/signer.ts");
   const account = decodeServiceKey(Deno.env.get(variable) ?? "");
   if (account !== undefined) return await openSigner(account.name, account.privateKey);

@@ -7,7 +7,14 @@ import { isColorTerminal, writeOutput } from "../../output_write.ts";
 import type { Format } from "../resource/output.ts";
 import { createTable } from "./table.ts";
 
-type Value = string | number | boolean;
+type Value = string | number | boolean | readonly string[];
+
+/** Prints a value as JSON or YAML. For other formats, it prints nothing and returns false. */
+export function printDocument(value: Parameters<typeof writeYaml>[0], format: Format): boolean {
+  if (format === "json") writeOutput(`${JSON.stringify(value, undefined, 2)}\n`);
+  if (format === "yaml") writeOutput(writeYaml(value));
+  return format === "json" || format === "yaml";
+}
 
 /** Prints rows; a table leaves out the columns in `wide`, and `name` prints the column `key`. */
 export function printRows<R extends Readonly<Record<string, Value>>>(
@@ -19,8 +26,7 @@ export function printRows<R extends Readonly<Record<string, Value>>>(
     readonly empty: string;
   },
 ): void {
-  if (format === "json") return writeOutput(`${JSON.stringify(rows, undefined, 2)}\n`);
-  if (format === "yaml") return writeOutput(writeYaml(rows));
+  if (printDocument(rows, format)) return;
   if (format === "name") return writeOutput(rows.map((row) => `${row[key]}\n`).join(""));
   if (rows[0] === undefined) return console.error(empty);
   const columns = Object.keys(rows[0]).filter((name) => format === "wide" || !wide.includes(name));

@@ -15,7 +15,7 @@
  * @module
  */
 
-import { tokenIdOf } from "../../../access/issuer/tokens.ts";
+import { tokenIdOf } from "../../../access/signature/bearer.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";

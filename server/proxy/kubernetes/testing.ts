@@ -4,7 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import type { AuditAction } from "../../../access/audit/event.ts";
-import { tokenIdOf } from "../../../access/issuer/tokens.ts";
+import { tokenIdOf } from "../../../access/signature/bearer.ts";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";

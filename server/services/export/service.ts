@@ -2,6 +2,7 @@
 
 /** The gRPC service that hands out a cluster's secrets and configurations to an Admin. @module */
 
+import { refuseBearer } from "../../../access/permissions/bearer_limits.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { Slicer } from "../../../base/slicer.ts";
 import type { Resource } from "../../../cosi/resource.ts";
@@ -39,6 +40,7 @@ const UPSTREAM_DISCOVERY = "https://discovery.talos.dev/";
 
 function admit({ state, authorizer, config }: ExportOptions, call: Caller, name: string) {
   authorizer.require(authorizer.principalOf(call), "Admin", name);
+  refuseBearer(authorizer.principalOf(call), "export a cluster's keys");
   const what = `Cannot export cluster "${name}"`;
   if (!config.auth.clusterExport) {
     throw new CodedError(

@@ -167,9 +167,11 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
       // omnictl sends use_user_role together with --role by default. An explicit role wins, so that
       // a request for a Reader never creates an Admin.
       const wanted = useUserRole && role === "" ? usual : parseRole(role);
-      const key = await readKey(armoredPgpPublicKey);
+      // An account that uses only bearer tokens needs no key.
+      const needsKey = armoredPgpPublicKey !== "" || isProvider(name);
+      const key = needsKey ? await readKey(armoredPgpPublicKey) : undefined;
       await create(call, name, wanted);
-      return await addKey(call, name, key);
+      return key === undefined ? {} : await addKey(call, name, key);
     },
     async renewServiceAccount({ name, armoredPgpPublicKey }, call) {
       const key = await readKey(armoredPgpPublicKey);

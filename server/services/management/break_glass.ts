@@ -8,6 +8,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { refuseBearer } from "../../../access/permissions/bearer_limits.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
@@ -37,6 +38,7 @@ export async function breakGlass(
 ): Promise<Bundle> {
   const principal = authorizer.principalOf(call);
   authorizer.require(principal, "Admin", cluster);
+  refuseBearer(principal, "issue break-glass credentials");
   const what = `Cannot issue break-glass credentials for cluster "${cluster}"`;
   if (!isAllowed) {
     throw new CodedError(

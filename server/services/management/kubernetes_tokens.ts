@@ -2,7 +2,8 @@
 
 /** Authorizes issuing, listing and revoking the tokens of the Kubernetes proxy. @module */
 
-import { tokenIdOf, type TokenRequest, type Tokens } from "../../../access/issuer/tokens.ts";
+import type { TokenRequest, Tokens } from "../../../access/issuer/tokens.ts";
+import { tokenIdOf } from "../../../access/signature/bearer.ts";
 import { CodedError } from "../../../base/errors.ts";
 import {
   KubernetesTokenService,

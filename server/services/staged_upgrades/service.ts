@@ -7,6 +7,7 @@
  * @module
  */
 
+import { refuseLimitedBearer } from "../../../access/permissions/bearer_limits.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError, type ErrorCode } from "../../../base/errors.ts";
 import { createKeyedLock } from "../../../base/keyed_lock.ts";
@@ -140,6 +141,7 @@ async function start(request: Request, given: CreateStagedUpgradeRequest) {
   if (given.dryRun || plan.waves.length === 0) {
     return { upgrade: { name, spec: plan }, fingerprint };
   }
+  refuseLimitedBearer(principal);
   await removeOldest(state);
   const record = policy.record?.("create", metadata, call, draft);
   await createResource(state, StagedUpgradeConfig, name, { spec: config });
@@ -190,7 +192,10 @@ async function sendCommand(request: Request, given: string, verb: Verb, cluster 
   if (planned.length === 0) authorizer.require(principal, "Operator");
   for (const each of planned) authorizer.require(principal, "Operator", each.name);
   checkCommand(name, spec, verb, cluster);
-  if (verb === Verb.RESUME) await amend(state, name, { runAs });
+  if (verb === Verb.RESUME) {
+    refuseLimitedBearer(principal);
+    await amend(state, name, { runAs });
+  }
   const command = { id: crypto.randomUUID(), verb, actor: principal.identity, cluster };
   await putResource(state, StagedUpgradeCommand, { id: name, spec: command });
   authorizer.audit(call, principal, {

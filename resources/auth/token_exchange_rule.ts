@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The TokenExchangeRule resource, which lets CI jobs trade an OIDC ID token for a bearer token. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import {
+  type TokenExchangeRuleSpec,
+  TokenExchangeRuleSpecSchema,
+} from "../../proto/gen/batuta/token_pb.ts";
+import { writableFor } from "../access.ts";
+import { OF_ACCOUNTS } from "../permissions.ts";
+
+/** Lets the CI jobs whose OIDC ID token has certain claims act as a service account. */
+export const TokenExchangeRule = defineResource({
+  type: "TokenExchangeRules.batuta.altlinux.org",
+  namespace: "default",
+  schema: TokenExchangeRuleSpecSchema,
+  writer: "clients",
+  permissions: OF_ACCOUNTS,
+  access: writableFor(TokenExchangeRuleSpecSchema, "access/tokens/exchange.ts"),
+  display: {
+    printColumns: [
+      { name: "Issuer", jsonPath: "{.issuer}" },
+      { name: "Account", jsonPath: "{.account}" },
+    ],
+  },
+});
+
+/** The lifetime of the tokens that a rule issues; NaN if the text is no duration. */
+export function lifetimeMsOf({ ttl }: TokenExchangeRuleSpec): number {
+  return (parseDuration(ttl.trim() || "15m") ?? NaN) * 1000;
+}
+
+/** An issuer in the form in which it is compared. */
+export function normalIssuer(issuer: string): string {
+  return issuer.trim().replace(/\/$/, "");
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { GITHUB_CLAIMS, GITLAB_CLAIMS, startIssuer } from "../../access/tokens/testing_issuer.ts";
+import { batutaCommand } from "../support/program.ts";
+import { startSecured } from "../support/secured_server.ts";
+
+Deno.test("ctl creates, uses, exchanges and revokes bearer tokens", async () => {
+  await using server = await startSecured();
+  await using issuer = await startIssuer();
+  const admin = { OMNI_SERVICE_ACCOUNT_KEY: (await server.as("root", "Admin")).serviceKey };
+  const ctl = async (env: Record<string, string>, line: string, input = "") => {
+    const child = batutaCommand({
+      args: ["ctl", ...line.split(" ")],
+      env: { ...env, BATUTA_ENDPOINT: server.endpoint, XDG_CONFIG_HOME: "/nonexistent" },
+      stdin: "piped",
+      stdout: "piped",
+      stderr: "piped",
+    }).spawn();
+    await new Blob([input]).stream().pipeTo(child.stdin);
+    const { success, stdout, stderr } = await child.output();
+    return new TextDecoder().decode(success ? stdout : stderr);
+  };
+  match(await ctl(admin, "serviceaccount create ci --role Operator --no-key"), /created/);
+  const made = JSON.parse(await ctl(admin, "token create ci -r Reader --cluster a,b -o json"));
+  deepEqual([made.account, made.role, made.clusters], ["ci", "Reader", ["a", "b"]]);
+  const bearer = { ...admin, BATUTA_TOKEN: `${made.token}\r\n` };
+  match(await ctl(bearer, "user list"), /has None with this token, which is limited to a, b/);
+
+  const rule = (id: string, claims: string) => `
+metadata: { namespace: default, type: TokenExchangeRules.batuta.altlinux.org, id: ${id} }
+spec:
+  issuer: ${issuer.url}
+  audience: ${server.endpoint}
+  claims: { ${claims} }
+  account: ci
+  jwks: '${issuer.jwks()}'
+`;
+  const rules = [
+    rule("github", "repository_owner_id: 4711"),
+    rule("gitlab", "project_id: 22, ref_protected: true"),
+  ].join("---");
+  match(await ctl(admin, "apply -f -", rules), /gitlab.*created/);
+  match(await ctl(admin, "apply -f -", rules), /gitlab.*unchanged/);
+  const idToken = await issuer.sign({ ...GITLAB_CLAIMS, aud: server.endpoint });
+  match(await ctl({ BATUTA_ID_TOKEN: idToken }, "token exchange"), /^batuta_sa_\w+\n$/);
+
+  await using runner = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    async (request) => {
+      const query = new URL(request.url).searchParams;
+      ok(request.headers.get("authorization") === "Bearer of-the-job" && query.has("api-version"));
+      const aud = query.get("audience") ?? "";
+      return Response.json({ value: await issuer.sign({ ...GITHUB_CLAIMS, aud }) });
+    },
+  );
+  const token = await ctl({
+    ACTIONS_ID_TOKEN_REQUEST_URL: `http://127.0.0.1:${runner.addr.port}/token?api-version=2.0`,
+    ACTIONS_ID_TOKEN_REQUEST_TOKEN: "of-the-job",
+  }, "token exchange");
+  match(await ctl({ BATUTA_TOKEN: token }, "whoami"), /ci.*Operator/s);
+
+  equal(await ctl(admin, `token revoke ${made.token}`), `token ${made.id} revoked\n`);
+  match(await ctl(bearer, "whoami"), /the bearer token is unknown/);
+  const table = await ctl(admin, "token list ci");
+  match(table, /valid .* repo:acme\/infra:ref:refs\/heads\/main/);
+  doesNotMatch(table, new RegExp(`batuta_sa_|${made.id}`));
+});
