@@ -11,6 +11,8 @@ import { FrameReader } from "./http2/frame_reader.ts";
 import { PREFACE } from "./http2/frames.ts";
 import type { H2Stream } from "./http2/h2_stream.ts";
 import { type HeaderBlock, Known } from "./http2/hpack_decoder.ts";
+import { beginExchange, type Gateway, isForGateway } from "./http1/gateway.ts";
+import { findField } from "./http1/head.ts";
 import { serveHttp1 } from "./http1/http1.ts";
 import { answerHttp2 } from "./http1/over_http2.ts";
 import type { HttpRoutes } from "./http1/routes.ts";
@@ -43,6 +45,8 @@ export interface RpcServerOptions {
   };
   /** Plain HTTP routes, served over HTTP/1.1 and HTTP/2. */
   readonly http?: HttpRoutes;
+  /** Takes the requests under its prefix, before the routes. Over HTTP/1.1 it needs `web`. */
+  readonly gateway?: Gateway;
   /** Enables gRPC-web over HTTP/1.1 and HTTP/2, and returns extra response headers for a call. */
   readonly web?: (request: Metadata) => Readonly<Record<string, string>>;
   readonly log: Logger;
@@ -189,7 +193,7 @@ class Server implements RpcServer {
     const onFault = (error: unknown): void =>
       this.#options.log.error("rpc connection failed", { address: remoteAddress, error });
     if (protocol === "http1") {
-      const { http = {}, web } = this.#options;
+      const { http = {}, web, gateway } = this.#options;
       return await serveHttp1(
         connection.incoming,
         reader,
@@ -198,6 +202,9 @@ class Server implements RpcServer {
         web && {
           limits: this.#limits,
           account: new BufferAccount(this.#limits, this.#budget),
+          takes: ({ method, target, fields }) =>
+            isForGateway(gateway, method, target) ||
+            method === "POST" && isGrpcWeb(findField(fields, "content-type")),
           begin: (carrier, block) => this.#beginWebCall(environment, carrier, block, false),
           onFault,
         },
@@ -258,7 +265,10 @@ class Server implements RpcServer {
     const type = known[Known.Method] === "POST" ? known[Known.ContentType] ?? "" : "";
     if (type.startsWith("application/grpc") && !type.startsWith("application/grpc-web")) {
       this.#beginCall(environment, stream, block, endStream);
-    } else if (this.#options.web !== undefined && isGrpcWeb(type)) {
+    } else if (
+      this.#options.web !== undefined && isGrpcWeb(type) ||
+      isForGateway(this.#options.gateway, known[Known.Method], known[Known.Path])
+    ) {
       // Add the Host header as in HTTP/1.1, for handlers that compare it with the origin.
       block.fields.unshift("host", known[Known.Authority] ?? "");
       this.#beginWebCall(environment, stream, block, endStream);
@@ -271,6 +281,10 @@ class Server implements RpcServer {
     block: HeaderBlock,
     endStream: boolean,
   ): void {
+    const { gateway } = this.#options;
+    if (isForGateway(gateway, block.known[Known.Method], block.known[Known.Path])) {
+      return beginExchange(gateway, environment, carrier, block, endStream);
+    }
     const headers = Object.entries(this.#options.web?.(new Metadata(block.fields)) ?? {}).flat();
     this.#beginCall(environment, webStream(carrier, headers), block, endStream);
   }

@@ -87,6 +87,8 @@ export interface ServiceMethod {
   readonly path: string;
   readonly type: MethodType;
   readonly handler: RawMethod;
+  /** The definition, unless the handler was given as one of raw bytes. */
+  readonly desc?: DescMethod;
 }
 
 /** Methods under one full name. */
@@ -163,7 +165,10 @@ function unimplemented(desc: DescService, service: string): Unimplemented {
   const byName = refusals.get(desc) ?? new Map<string, Unimplemented>();
   const methods = byName.get(service) ??
     desc.methods.map((method) =>
-      [method, methodOf(service, method.name, rawMethod(method, missing(service, method)))] as const
+      [method, {
+        ...methodOf(service, method.name, rawMethod(method, missing(service, method))),
+        desc: method,
+      }] as const
     );
   refusals.set(desc, byName.set(service, methods));
   return methods;

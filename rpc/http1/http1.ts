@@ -5,7 +5,6 @@
 import { Buffer } from "node:buffer";
 import { codeOf } from "../../base/errors.ts";
 import { Metadata } from "../grpc/metadata.ts";
-import { isGrpcWeb } from "../grpc/web.ts";
 import type { FrameReader } from "../http2/frame_reader.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream, IncomingStream } from "../stream/stream.ts";
@@ -35,7 +34,7 @@ export async function serveHttp1(
   let timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
   try {
     for (let repliedMs: number | undefined = -Infinity; repliedMs !== undefined;) {
-      const request = await readRequest(stream, reader, routes, limits, calls !== undefined);
+      const request = await readRequest(stream, reader, routes, limits, calls);
       if (request === undefined) return;
       timer.clear();
       timer = coarseTimers.after(limits.writeStallMs, () => stream.close());
@@ -45,7 +44,7 @@ export async function serveHttp1(
       }
       const turn = yieldIfBackToBack(repliedMs);
       if (turn !== undefined) await turn;
-      if (calls !== undefined && isCall(request)) {
+      if (calls?.takes(request)) {
         timer.clear();
         repliedMs = await serveWebCall(stream, reader, request, calls);
         timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
@@ -75,25 +74,21 @@ export async function serveHttp1(
   }
 }
 
-function isCall({ method, fields }: RequestHead): boolean {
-  return method === "POST" && isGrpcWeb(findField(fields, "content-type"));
-}
-
 /** Returns the next request, the HTTP status to reject it with, or `undefined` for no reply. */
 async function readRequest(
   stream: ByteStream,
   reader: FrameReader,
   routes: HttpRoutes,
   { maxHeaderListBytes, maxPageBodyBytes }: Limits,
-  takesCalls: boolean,
+  calls: WebCalls | undefined,
 ): Promise<RequestHead & { readonly body: Uint8Array } | number | undefined> {
   try {
     const text = await readHead(reader, maxHeaderListBytes);
     // Send no HTTP response to input that does not look like HTTP/1.
     if (text === undefined || !/^[^\r]* HTTP\/1\.[01](?:\r|$)/.test(text)) return undefined;
     const head = parseRequestHead(text);
-    // A gRPC-web call reads its own body.
-    if (head.framing === 0 || takesCalls && isCall(head)) {
+    // A call reads its own body.
+    if (head.framing === 0 || calls?.takes(head)) {
       return { ...head, body: new Uint8Array(0) };
     }
     const route = routeOf(routes, head.method, head.target);

@@ -52,6 +52,7 @@ export interface EncodedReply {
 /** The reason phrases of the HTTP statuses that the server sends. */
 export const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
+  201: "Created",
   303: "See Other",
   304: "Not Modified",
   400: "Bad Request",
@@ -59,11 +60,15 @@ export const REASONS: Readonly<Record<number, string>> = {
   403: "Forbidden",
   404: "Not Found",
   405: "Method Not Allowed",
+  409: "Conflict",
   413: "Content Too Large",
   415: "Unsupported Media Type",
+  429: "Too Many Requests",
   431: "Request Header Fields Too Large",
   500: "Internal Server Error",
+  501: "Not Implemented",
   503: "Service Unavailable",
+  504: "Gateway Timeout",
 };
 
 const encoder = new TextEncoder();

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Serves one gRPC-web call over HTTP/1.1. The request is streamed to the call and the response is
- * chunked. The same limits apply as for HTTP/2.
+ * Serves one gRPC-web call or gateway request over HTTP/1.1. The request is streamed to the call and
+ * the response is chunked. The same limits apply as for HTTP/2.
  *
  * @module
  */
@@ -22,17 +22,18 @@ import { markReplyEnd, yieldIfBusy } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
 import { findField, formatHead, hasToken, malformed, type RequestHead } from "./head.ts";
+import { REASONS } from "./routes.ts";
 
 /** The server's side of the calls of one connection. */
 export interface WebCalls {
   readonly limits: Limits;
   readonly account: BufferAccount;
+  /** Whether a request is served by `begin`, and not by a route. */
+  takes(head: RequestHead): boolean;
   begin(carrier: WebCarrier, block: HeaderBlock): void;
   /** Called after an internal error, which closes the connection. */
   onFault(error: unknown): void;
 }
-
-const PREFIX_BYTES = 5;
 
 /**
  * Serves a call, and rejects if the connection fails. If the connection is reusable, resolves to the
@@ -86,8 +87,9 @@ export async function serveWebCall(
   }
 }
 
-function blockOf({ target, fields }: RequestHead): HeaderBlock {
+function blockOf({ method, target, fields }: RequestHead): HeaderBlock {
   const known: (string | undefined)[] = [];
+  known[Known.Method] = method;
   known[Known.Path] = target;
   known[Known.Timeout] = findField(fields, "grpc-timeout");
   known[Known.Encoding] = findField(fields, "grpc-encoding");
@@ -126,7 +128,8 @@ class ChunkedReply implements WebCarrier {
 
   sendHeaders(_: unknown, fields: readonly string[] = []): void {
     const framing = this.#keepAlive ? ["transfer-encoding", "chunked"] : ["connection", "close"];
-    this.#put([formatHead("HTTP/1.1 200 OK", [...fields.slice(2), ...framing])]);
+    const firstLine = `HTTP/1.1 ${fields[1]} ${REASONS[Number(fields[1])] ?? ""}`;
+    this.#put([formatHead(firstLine, [...fields.slice(2), ...framing])]);
   }
 
   send(flag: number, bytes: Uint8Array, end = false): void {
@@ -137,8 +140,12 @@ class ChunkedReply implements WebCarrier {
   }
 
   sendParts(flag: number, parts: readonly Uint8Array[], size: number): void {
-    const prefix = Uint8Array.of(flag, size >>> 24, size >>> 16, size >>> 8, size);
-    const length = (PREFIX_BYTES + size).toString(16);
+    const prefix = Uint8Array.from(
+      flag < 0 ? [] : [flag, size >>> 24, size >>> 16, size >>> 8, size],
+    );
+    // An empty chunk would end the body.
+    if (prefix.length + size === 0) return;
+    const length = (prefix.length + size).toString(16);
     this.#put([this.#mark(`${length}\r\n`), prefix, ...parts, this.#mark("\r\n")]);
   }
 
