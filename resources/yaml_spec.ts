@@ -34,7 +34,7 @@ const FIELD_ORDER: Readonly<Record<string, readonly number[]>> = {
 /**
  * Messages with a compressed variant of a field: the names of the plain and the compressed field.
  */
-const COMPRESSED: Readonly<Record<string, readonly [plain: string, compressed: string]>> = {
+export const COMPRESSED: Readonly<Record<string, readonly [plain: string, compressed: string]>> = {
   "specs.ConfigPatchSpec": ["data", "compressedData"],
   "specs.KubernetesManifestGroupSpec": ["data", "compressedData"],
   "specs.RedactedClusterMachineConfigSpec": ["data", "compressedData"],

@@ -106,6 +106,7 @@ const SERVE_RULE: Rule = { ...CLI_RULE, any: [...CLI_RULE.any, "server/config/"]
 const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["base/", { any: [] }],
   ["proto/gen/", { any: [] }],
+  ["client/", { any: [] }],
   ["lang/", { any: ["base/"] }],
   ["rpc/", { any: ["base/", "proto/gen/"] }],
   ["cosi/", { any: ["base/", "proto/gen/", "rpc/"] }],
@@ -196,7 +197,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   // The entry point picks a subcommand or a worker by name and loads nothing else.
   ["main.ts", { any: ["base/"], dynamic: ALL }],
   ["scripts/", { any: ALL }],
-  ["tests/", { any: [...ALL, "scripts/", "ui/", "docs/examples/"] }],
+  ["tests/", { any: [...ALL, "client/", "scripts/", "ui/", "docs/examples/"] }],
 ];
 
 /** What tests beside the code may import in addition to their folder's row. */

@@ -136,7 +136,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["seed/", "ui/"],
     ["join/"],
     ["sessions/", "api/"],
-    ["proxy/", "view/", "machine_services/"],
+    ["proxy/", "view/", "machine_services/", "json_api/"],
     ["changes/", "restore/", "metrics/"],
     ["services/", "migrations/"],
     ["start/"],

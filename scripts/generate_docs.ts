@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Writes the pages of `docs/reference/` that are generated from the code.
+ * Writes the pages of `docs/reference/` that are generated from the code, and the types of the
+ * TypeScript client.
  *
  * Usage: `generate_docs.ts [--check] [PAGE…]`. With `--check`, it writes nothing and fails if a
  * page is out of date. `deno task generate:docs` also runs the generators of `docs/generated/`.
@@ -16,6 +17,7 @@ import { type Finding, reportFindings, ROOT } from "./tree.ts";
 /** The renderer of each page. A renderer loads only when its page is requested. */
 const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   annotations: async () => (await import("./docs/annotations.ts")).renderAnnotations(),
+  "api-types": async () => (await import("./docs/api_types.ts")).renderApiTypes(),
   benchmarks: async () => (await import("./docs/benchmarks.ts")).renderBenchmarks(),
   cli: async () => (await import("./docs/cli.ts")).renderCli(),
   configuration: async () => (await import("./docs/configuration.ts")).renderConfiguration(),
@@ -28,7 +30,7 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
 export async function generatePages(names: readonly string[], check: boolean): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const name of names) {
-    const file = `docs/reference/${name}.md`;
+    const file = name === "api-types" ? "client/gen/api.d.ts" : `docs/reference/${name}.md`;
     const text = await PAGES[name]?.();
     if (text === undefined) {
       findings.push({ file, message: `is not generated: use ${Object.keys(PAGES).join(", ")}` });

@@ -151,7 +151,7 @@ function noSideEffectImport(context: Context): Visitor {
 
 /** File names are snake_case and descriptive. In `resources/`, they follow the API's type names. */
 function fileName(context: Context): Visitor {
-  const name = basename(context.filename).replace(/\.[jt]sx?$/, "");
+  const name = basename(context.filename).replace(/(?:\.d)?\.[jt]sx?$/, "");
   const words = pathOf(context).startsWith("resources/") ? [] : GENERIC_SUFFIXES;
   return {
     Program() {

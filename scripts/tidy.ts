@@ -30,8 +30,8 @@ const LONG_FILES: ReadonlyMap<string, string> = new Map<string, string>([]);
 /** Modules that declare a complete set of API names, including unused ones. */
 const VOCABULARIES: readonly string[] = ["resources/labels.ts"];
 
-/** Entry points of the executable, the web UI and the Headlamp plug-in. */
-const ENTRIES = /^(?:main\.ts|ui\/\w+\/main\.tsx)$/;
+/** Entry points of the executable, the client, the web UI and the Headlamp plug-in. */
+const ENTRIES = /^(?:main\.ts|client\/client\.d\.ts|ui\/\w+\/main\.tsx)$/;
 
 const AGPL = "SPDX-License-Identifier: AGPL-3.0-or-later";
 const MPL = "SPDX-License-Identifier: MPL-2.0";
@@ -188,8 +188,8 @@ export function findDeadExports(
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
     if (!isModule(file) || isGenerated(file) || isTestSupport(file)) continue;
-    // Users import the examples.
-    if (file.startsWith("docs/examples/")) continue;
+    // Users import the examples and the client.
+    if (/^(?:docs\/examples|client)\//.test(file)) continue;
     // The linter loads its plugin itself.
     if (file === "scripts/lint_plugin.ts" || VOCABULARIES.includes(file)) {
       continue;

@@ -57,7 +57,7 @@ export function isTest(file: string): boolean {
 
 /** Whether a file is generated, and so exempt from the limits on size and folder depth. */
 export function isGenerated(file: string): boolean {
-  return file.startsWith("proto/gen/") || file.endsWith("_pb.ts");
+  return /^(?:proto|client)\/gen\//.test(file) || file.endsWith("_pb.ts");
 }
 
 /** Formats findings one per line, as `file:line: message`. */

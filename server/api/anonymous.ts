@@ -32,14 +32,26 @@ function isThisHost(host: string): boolean {
   return classifyHost(host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")) === "loopback";
 }
 
+function isBrowser(caller: Caller): boolean {
+  return headerOf(caller, "user-agent")?.startsWith("Mozilla/") ?? false;
+}
+
+/** A DNS rebinding page sends no `Origin` with a GET, but its `Host` is the attacker's name. */
+function isRebound(host: string, { own }: Origins): boolean {
+  return !isThisHost(host || "localhost") && host !== URL.parse(own)?.host;
+}
+
 function admitCall(call: Caller, isExposed: boolean, origins: Origins): void {
-  // A call is a POST, for which every browser sends `Origin`.
+  // Browsers send `Origin` with every request but a GET, by which the JSON API reads.
   const origin = headerOf(call, "origin");
   if (origin !== undefined) {
     if (isExposed) throw needsAccounts();
     // The server's own page can also be opened as `localhost` or through a forwarded port.
     const host = headerOf(call, "host") ?? "";
     if (URL.parse(origin)?.host !== host || !isThisHost(host)) checkOrigin(origins, call);
+  } else if (isBrowser(call)) {
+    if (isExposed) throw needsAccounts();
+    if (isRebound(headerOf(call, "host") ?? "", origins)) throw crossOriginError(origins);
   }
   if (isExposed && !isServedUnauthenticated(call.path)) throw needsAccounts();
 }
@@ -58,8 +70,7 @@ export function admitAnonymous(
   const isFromPage = !/^\/(?:$|ui(?:\/|$))/.test(path) &&
     (headerOf(caller, "origin") !== undefined ||
       headerOf(caller, "sec-fetch-site")?.endsWith("-site"));
-  // A DNS rebinding page sends neither header, but its `Host` is the attacker's name.
-  const isRebound = !isExposed && headerOf(caller, "user-agent")?.startsWith("Mozilla/") &&
-    !isThisHost(caller.host || "localhost") && caller.host !== URL.parse(origins.own)?.host;
-  if (isFromPage || isRebound) throw crossOriginError(origins);
+  if (isFromPage || !isExposed && isBrowser(caller) && isRebound(caller.host, origins)) {
+    throw crossOriginError(origins);
+  }
 }

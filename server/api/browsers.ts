@@ -81,7 +81,10 @@ export function corsHeaders({ others }: Origins, request: Metadata): Record<stri
 }
 
 /** Answers a CORS preflight request. */
-export function answerPreflight(origins: Origins, { metadata }: Caller): HttpReply {
+export function answerPreflight(
+  origins: Origins,
+  { metadata }: Pick<Caller, "metadata">,
+): HttpReply {
   if (!origins.others.includes(metadata.text("origin") ?? "")) {
     return {
       status: 403,
@@ -91,7 +94,7 @@ export function answerPreflight(origins: Origins, { metadata }: Caller): HttpRep
   }
   const headers = {
     ...corsHeaders(origins, metadata),
-    "access-control-allow-methods": "POST",
+    "access-control-allow-methods": "GET, POST, PUT, PATCH, DELETE",
     "access-control-allow-headers": ALLOWED_HEADERS,
     "access-control-max-age": "600",
   };

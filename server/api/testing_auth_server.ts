@@ -24,9 +24,11 @@ import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_poli
 import type { Role } from "../../resources/auth/roles.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
+import type { ChannelOptions } from "../../rpc/channel_options.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
 import type { Limits } from "../../rpc/http2/limits.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createJsonApi } from "../json_api/gateway.ts";
 import { createDecompressor, type Decompressor } from "./compression/dictionary.ts";
 import { type Authorizer, type AuthorizerOptions, createAuthorizer } from "./authorizer.ts";
 import { createAuthorizingServer } from "./authorizing_server.ts";
@@ -53,6 +55,9 @@ export interface AuthTestServer extends AsyncDisposable {
   as(name: string, role: Role, key?: Parameters<typeof enrol>[3]): Promise<TestClient & Enrolled>;
 }
 
+/** Replaces gRPC in the clients of test servers, so that the same tests cover another transport. */
+export const testTransport: { open?: (port: number, sign: ChannelOptions["sign"]) => Channel } = {};
+
 /** Starts the test server, by default with authentication enabled. */
 export function startAuthTestServer(
   options: AuthorizerOptions & {
@@ -74,17 +79,20 @@ export function startAuthTestServer(
   const policy = createPolicy(checks);
   const extended = options.extend?.(policy, checks);
   const page = () => textReply(200, ["ok"]);
+  const services = [
+    ...extended?.services ?? [],
+    createStateService(state, {
+      policy: extended?.policy ?? policy,
+      removalOf: createRemovals(state),
+      yamlSpecOf: createYamlSpecOf(CATALOGUE, () => undefined),
+    }),
+    createDryRunService({ ...checks, clock: systemClock }),
+    ...createManagementServices({}),
+  ];
+  const { origins } = authorizer;
   const server = createAuthorizingServer(authorizer, {
-    services: [
-      ...extended?.services ?? [],
-      createStateService(state, {
-        policy: extended?.policy ?? policy,
-        removalOf: createRemovals(state),
-        yamlSpecOf: createYamlSpecOf(CATALOGUE, () => undefined),
-      }),
-      createDryRunService({ ...checks, clock: systemClock }),
-      ...createManagementServices({}),
-    ],
+    services,
+    gateway: createJsonApi({ services, origins, log: silentLogger, decompress: () => undefined }),
     http: { "/healthz": page, "/metrics": page, "/unlisted": page },
     log: silentLogger,
     limits: options.limits ?? {},
@@ -96,7 +104,8 @@ export function startAuthTestServer(
   const channels: Channel[] = [];
   const connect = (signer?: Enrolled): TestClient => {
     const dial = (signal: AbortSignal) => dialTcp({ hostname: "127.0.0.1", port, signal });
-    const channel = createChannel({ dial, authority: "test", sign: signer?.sign });
+    const channel = testTransport.open?.(port, signer?.sign) ??
+      createChannel({ dial, authority: "test", sign: signer?.sign });
     channels.push(channel);
     return { channel, state: createRemoteState(channel) };
   };

@@ -25,6 +25,7 @@ import { type Admitter, createAuthorizingServer } from "../api/authorizing_serve
 import { headerOf } from "../api/browsers.ts";
 import { FormerUrls } from "../api/former_urls.ts";
 import { createHttpRoutes, textReply } from "../api/http.ts";
+import { createJsonApi } from "../json_api/gateway.ts";
 import { classifyHost } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { apiUrlOf, hasApiTls } from "../config/api_url.ts";
@@ -79,10 +80,17 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   // Requests are buffered before authentication, so unauthenticated clients must not fill the whole
   // buffer.
   const limits = { reservedBufferBytes: enabled ? withLimits().maxTotalBufferBytes / 2 : 0 };
-  const serverOf = (apis: Apis): RpcServer =>
-    createAuthorizingServer(watched(authorizer, formerUrls), { ...apis, log, observer, limits });
+  const { decompress } = context.decompressor;
+  const serverOf = (apis: Apis, whyNotServing?: () => string): RpcServer =>
+    createAuthorizingServer(watched(authorizer, formerUrls), {
+      ...apis,
+      gateway: createJsonApi({ services: apis.services, origins, decompress, log, whyNotServing }),
+      log,
+      observer,
+      limits,
+    });
   let reason = "starting";
-  let current = serverOf(waitingApis(context, () => reason));
+  let current = serverOf(waitingApis(context, () => reason), () => reason);
   inBackground(context, acceptFor(listener, () => current));
   cleanup.defer(() => closeRpc(current, listener));
   return {

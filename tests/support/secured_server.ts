@@ -12,6 +12,7 @@ import type { Role } from "../../resources/auth/roles.ts";
 import { type Channel, type Client, createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { testTransport } from "../../server/api/testing_auth_server.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";
 
@@ -49,7 +50,7 @@ export async function startSecured(document: Record<string, unknown> = {}): Prom
   const authority = `127.0.0.1:${server.apiPort}`;
   const channels: Channel[] = [];
   const connect = (signer?: Pick<Signer, "sign">): Connection => {
-    const channel = createChannel({
+    const channel = testTransport.open?.(server.apiPort, signer?.sign) ?? createChannel({
       dial: async (signal) => {
         const stream = await dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal });
         const ca = server.caPem;

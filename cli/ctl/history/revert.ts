@@ -3,16 +3,11 @@
 /** `batuta ctl revert`: undoes a change by writing the previous content of its resource. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
 import { findRaw, newMetadata } from "../../../cosi/typed.ts";
-import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import {
-  ANNOTATION_CLUSTER_LOCK_GUARD,
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_CLUSTER_LOCKED_BY_APPLY,
-} from "../../../resources/labels.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { annotationsBefore } from "../../../resources/system/revert.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
@@ -23,28 +18,6 @@ import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { resolveType, shortNameOf } from "../resource/type_names.ts";
 import { revertSecretChange } from "../secret/write.ts";
 import { diffOf, readChangeNumber, resolveFilter, shownIdOf } from "./history.ts";
-
-const LOCK_KEYS = [
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_CLUSTER_LOCK_GUARD,
-  ANNOTATION_CLUSTER_LOCKED_BY_APPLY,
-];
-
-/** The annotations to restore. A cluster keeps its current lock, unless the change set or removed it. */
-export function annotationsBefore(
-  { before, after }: PastChange,
-  stored: Pick<Metadata, "annotations"> | undefined,
-): Record<string, string> {
-  const annotations = before?.annotations ?? {};
-  const [was, became] = [before, after].map((content) =>
-    ANNOTATION_CLUSTER_LOCKED in (content?.annotations ?? {})
-  );
-  if (stored === undefined || was !== became) return annotations;
-  return Object.fromEntries([
-    ...Object.entries(annotations).filter(([key]) => !LOCK_KEYS.includes(key)),
-    ...Object.entries(stored.annotations).filter(([key]) => LOCK_KEYS.includes(key)),
-  ]);
-}
 
 /** Reverts a change, or the latest change of a resource. */
 export async function runRevert(
