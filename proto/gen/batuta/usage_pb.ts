@@ -104,7 +104,7 @@ export const PointSchema: GenMessage<Point> = /*@__PURE__*/
  */
 export type Report = Message<"batuta.usage.v1.Report"> & {
   /**
-   * The last six hours, the oldest first.
+   * The last six hours of a machine, or seven days of a cluster; the oldest first.
    *
    * @generated from field: repeated batuta.usage.v1.Point history = 1;
    */
