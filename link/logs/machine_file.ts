@@ -52,6 +52,10 @@ export interface MachineFile {
   readLines(machine: string, after: number, upTo: number, count: number): readonly StoredLine[];
   /** The most recent events, newest first. */
   readEvents(machine: string, count: number): readonly StoredEvent[];
+  /** Each cluster has one record of its usage, outside the limits of age and size. */
+  readUsage(key: string): Uint8Array | undefined;
+  putUsage(key: string, record: Uint8Array): void;
+  removeUsageExcept(keys: readonly string[]): void;
   close(): void;
 }
 
@@ -73,6 +77,7 @@ const SCHEMA = `
   CREATE UNIQUE INDEX IF NOT EXISTS records_once ON records (machine, kind, record_key)
     WHERE record_key IS NOT NULL;
   CREATE TABLE IF NOT EXISTS sizes (machine TEXT PRIMARY KEY, bytes INTEGER NOT NULL);
+  CREATE TABLE IF NOT EXISTS usage (key TEXT PRIMARY KEY, record BLOB NOT NULL);
 `;
 
 const EVENT = 0;
@@ -157,6 +162,20 @@ class SqliteMachineFile implements MachineFile {
     } finally {
       this.#sizes.clear();
     }
+  }
+
+  readUsage(key: string): Uint8Array | undefined {
+    const record = this.#prepare("SELECT record FROM usage WHERE key = ?").get(key)?.record;
+    return record instanceof Uint8Array ? record : undefined;
+  }
+
+  putUsage(key: string, record: Uint8Array): void {
+    this.#prepare("INSERT OR REPLACE INTO usage VALUES (?, ?)").run(key, record);
+  }
+
+  removeUsageExcept(keys: readonly string[]): void {
+    this.#prepare("DELETE FROM usage WHERE key NOT IN (SELECT value FROM json_each(?))")
+      .run(JSON.stringify(keys));
   }
 
   hasEvent(machine: string, id: string): boolean {

@@ -49,8 +49,16 @@ export interface ReadLogOptions {
   readonly signal: AbortSignal;
 }
 
+/** The saved usage histories of clusters. */
+export interface UsageRecords {
+  read(key: string): Uint8Array | undefined;
+  put(key: string, content: Uint8Array): void;
+  removeExcept(keys: readonly string[]): void;
+}
+
 /** The store for machine events and kernel logs. */
 export interface MachineStore {
+  readonly usage: UsageRecords;
   hasEvent(machine: string, id: string): Promise<boolean>;
   /** Stores an event, unless the machine has already sent one with the same ID. */
   putEvent(machine: string, id: string, typeUrl: string, value: Uint8Array): Promise<void>;
@@ -99,6 +107,14 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
     if (ofAll > 0) onRemoved("totalSize", ofAll);
   };
   return {
+    usage: {
+      read(key) {
+        const record = file.readUsage(key);
+        return record && cipher.open(record);
+      },
+      put: (key, content) => file.atomically(() => file.putUsage(key, cipher.seal(content))),
+      removeExcept: (keys) => file.atomically(() => file.removeUsageExcept(keys)),
+    },
     hasEvent: (machine, id) => Promise.try(() => file.hasEvent(machine, id)),
     putEvent: (machine, id, typeUrl, value) =>
       write(() => {
@@ -205,8 +221,9 @@ function lineKey(text: string, boot: string): string | null {
 }
 
 /** A stub store for a server without a tunnel, which receives no events or logs. */
-export function noMachineStore(): Pick<MachineStore, "readLog" | "readEvents"> {
+export function noMachineStore(): Pick<MachineStore, "readLog" | "readEvents" | "usage"> {
   return {
+    usage: { read: () => undefined, put: () => {}, removeExcept: () => {} },
     readEvents: () => [],
     readLog: () => {
       throw new CodedError(

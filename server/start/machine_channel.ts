@@ -55,7 +55,7 @@ export interface MachineChannel {
   readonly discovery: DiscoveryServices;
   readonly sessions: Pick<TalosSessions, "open"> & OpenSessions;
   readonly talosCache: TalosCache;
-  readonly logs: Pick<MachineStore, "readLog" | "readEvents">;
+  readonly logs: Pick<MachineStore, "readLog" | "readEvents" | "usage">;
 }
 
 /** Starts the tunnel, with the listeners and clients that use it. */
@@ -104,7 +104,7 @@ export async function startMachineChannel(
     log,
   });
   cleanup.defer(() => talosCache.close());
-  let logs: Pick<MachineStore, "readLog" | "readEvents"> = noMachineStore();
+  let logs: MachineChannel["logs"] = noMachineStore();
   if (config.wireguard.enabled) {
     logs = await openSinks(context, state, tunnel);
     const listener = await tunnel.net.listen(TRUSTD_PORT);

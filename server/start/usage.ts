@@ -5,7 +5,9 @@
 import { systemClock } from "../../base/clock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import type { UsageRecords } from "../../link/logs/machine_store.ts";
 import type { OpenSessions } from "../../talos/session.ts";
+import { createUsageArchive } from "../sessions/usage/archive.ts";
 import { UsageSampler } from "../sessions/usage/sampler.ts";
 import { createUsageSources } from "../sessions/usage/sources.ts";
 import { type Context, inBackground } from "./context.ts";
@@ -16,9 +18,12 @@ export function startUsageSampling(
   state: StateCore,
   sessions: OpenSessions,
   watches: ClusterWatches,
+  records: UsageRecords,
 ): UsageSampler {
   const sources = createUsageSources(state, sessions, watches);
-  const sampler = new UsageSampler(sources, systemClock, context.signal);
+  const archive = createUsageArchive(records, context.log);
+  const sampler = new UsageSampler(sources, archive, systemClock, context.signal);
+  context.cleanup.defer(() => sampler.save());
   inBackground(context, sampler.run());
   return sampler;
 }

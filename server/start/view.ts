@@ -31,13 +31,13 @@ export function viewServices(
       | "signal"
       | "usage"
     >
-    & Pick<MachineChannel, "talos">,
+    & Pick<MachineChannel, "logs" | "talos">,
   sessions: MachineChannel["sessions"],
   { watches, api: kubernetes }: KubernetesAccess,
 ): Service[] {
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const { config, configPath } = context;
-  const usage = startUsageSampling(context, parts.state, sessions, watches);
+  const usage = startUsageSampling(context, parts.state, sessions, watches, parts.logs.usage);
   return [
     createViewService({
       ...options,

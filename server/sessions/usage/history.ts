@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The usage of one machine or cluster during the last hours, in memory. @module */
+/** The past usage of one machine or cluster. @module */
 
 import type { Point as PointMessage } from "../../../proto/gen/batuta/usage_pb.ts";
 
@@ -13,9 +13,13 @@ export type Values = { [M in Metric]?: number | undefined };
 export type Point = Values & { readonly timeMs: number };
 
 const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 
-/** How long a point is kept. */
-export const RETENTION_MS = 360 * MINUTE_MS;
+/** How long a machine's points are kept. A cluster's are then averaged by the hour. */
+export const RETENTION_MS = 6 * HOUR_MS;
+
+/** How long a cluster's points are kept. */
+export const CLUSTER_RETENTION_MS = 7 * 24 * HOUR_MS;
 
 /** After this time, the points of each minute are replaced by their average. */
 const DETAIL_MS = 15 * MINUTE_MS;
@@ -49,19 +53,35 @@ export function totalOf(points: readonly Point[]): Values {
   return total;
 }
 
-/** At most one point for each minute, and all points of the last 15 minutes. */
+/** Removes the points of the periods that ended before a time, and returns each one's average. */
+function takeAverages(points: Point[], periodMs: number, beforeMs: number): Point[] {
+  const periodOf = ({ timeMs }: { timeMs: number }) => Math.floor(timeMs / periodMs);
+  const firstKept = periodOf({ timeMs: beforeMs });
+  const due = points.splice(0, points.findLastIndex((point) => periodOf(point) < firstKept) + 1);
+  return [...Map.groupBy(due, periodOf).values()]
+    .map((all) => ({ timeMs: all.at(-1)?.timeMs ?? 0, ...combine(all, "average") }));
+}
+
+/** All points of the last 15 minutes, one a minute for six hours, and one an hour before that. */
 export class History {
-  #old: Point[] = [];
-  #recent: Point[] = [];
+  readonly #retentionMs: number;
+  readonly #hours: Point[] = [];
+  readonly #minutes: Point[] = [];
+  readonly #recent: Point[];
+
+  /** @param saved The result of an earlier `list`. */
+  constructor(retentionMs = RETENTION_MS, saved: readonly Point[] = []) {
+    [this.#retentionMs, this.#recent] = [retentionMs, [...saved]];
+  }
 
   /** The newest point. */
   get last(): Point | undefined {
-    return this.#recent.at(-1) ?? this.#old.at(-1);
+    return this.#recent.at(-1) ?? this.#minutes.at(-1) ?? this.#hours.at(-1);
   }
 
   /** Appends a point. If the clock was set back, the points from its future are dropped. */
   add(point: Point): void {
-    for (const points of [this.#recent, this.#old]) {
+    for (const points of [this.#recent, this.#minutes, this.#hours]) {
       while ((points.at(-1)?.timeMs ?? -1) >= point.timeMs) points.pop();
     }
     this.#recent.push(point);
@@ -71,16 +91,15 @@ export class History {
   /** All points, the oldest first. */
   list(nowMs: number): Point[] {
     this.#age(nowMs);
-    return [...this.#old, ...this.#recent];
+    return [...this.#hours, ...this.#minutes, ...this.#recent];
   }
 
   #age(nowMs: number): void {
-    const minuteOf = ({ timeMs }: { timeMs: number }) => Math.floor(timeMs / MINUTE_MS);
-    const firstRecent = minuteOf({ timeMs: nowMs - DETAIL_MS });
-    const due = this.#recent.findLastIndex((point) => minuteOf(point) < firstRecent) + 1;
-    for (const points of Map.groupBy(this.#recent.splice(0, due), minuteOf).values()) {
-      this.#old.push({ timeMs: points.at(-1)?.timeMs ?? 0, ...combine(points, "average") });
+    this.#minutes.push(...takeAverages(this.#recent, MINUTE_MS, nowMs - DETAIL_MS));
+    this.#hours.push(...takeAverages(this.#minutes, HOUR_MS, nowMs - RETENTION_MS));
+    const firstMs = nowMs - this.#retentionMs;
+    for (const points of [this.#hours, this.#minutes]) {
+      points.splice(0, points.findLastIndex(({ timeMs }) => timeMs < firstMs) + 1);
     }
-    this.#old.splice(0, this.#old.findLastIndex(({ timeMs }) => timeMs < nowMs - RETENTION_MS) + 1);
   }
 }

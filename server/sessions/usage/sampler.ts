@@ -3,7 +3,7 @@
 /**
  * Samples the usage of cluster members within two fixed budgets of calls: one for the background,
  * and one that all open pages share. A larger fleet is sampled less often, never at a higher cost.
- * Samples stay in memory, and the budgets also limit their number.
+ * The budgets also limit the number of samples in memory. Only a cluster's totals are saved.
  *
  * @module
  */
@@ -11,8 +11,9 @@
 import type { Clock } from "../../../base/clock.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { readEtcd } from "../../../talos/usage.ts";
+import type { UsageArchive } from "./archive.ts";
 import { CallBudget } from "./budget.ts";
-import { History, type Point, totalOf } from "./history.ts";
+import { CLUSTER_RETENTION_MS, History, type Point, totalOf } from "./history.ts";
 import {
   CALL_TIMEOUT_MS,
   callsOf,
@@ -53,6 +54,9 @@ const SMALL_FLEET = 50;
 /** The shortest time between two rounds in the background. */
 const BACKGROUND_MS = 60_000;
 
+/** The shortest time between two saves. A crash loses the samples since the last one. */
+const SAVE_MS = 15 * 60_000;
+
 /** The shortest time between two samples of a machine on an open page. */
 export const LIVE_MS = { cluster: 10_000, machine: 5_000 };
 
@@ -70,7 +74,8 @@ interface Pace {
 }
 
 interface ClusterMeter {
-  readonly life: string;
+  /** The name and the life of the cluster. */
+  readonly key: string;
   readonly history: History;
   etcd?: Report["etcd"];
   etcdAtMs: number;
@@ -81,6 +86,7 @@ interface ClusterMeter {
 /** The usage of all clusters and their machines. */
 export class UsageSampler {
   readonly #sources: UsageSources;
+  readonly #archive: UsageArchive;
   readonly #clock: Clock;
   readonly #stop: AbortSignal;
   readonly #paces: Record<"background" | "cluster" | "machine", Pace>;
@@ -89,8 +95,8 @@ export class UsageSampler {
   #isSmallFleet = false;
 
   /** @param stop Ends the background loop and all calls. */
-  constructor(sources: UsageSources, clock: Clock, stop: AbortSignal) {
-    [this.#sources, this.#clock, this.#stop] = [sources, clock, stop];
+  constructor(sources: UsageSources, archive: UsageArchive, clock: Clock, stop: AbortSignal) {
+    [this.#sources, this.#archive, this.#clock, this.#stop] = [sources, archive, clock, stop];
     const [background, live] = [
       new CallBudget(clock, BACKGROUND_CALLS, BACKGROUND_CALLS),
       new CallBudget(clock, LIVE_CALLS, 3 * LIVE_CALLS),
@@ -104,7 +110,7 @@ export class UsageSampler {
 
   /** Samples all clusters in turn, until the sampler stops. */
   async run(): Promise<void> {
-    for (let restMs = BACKGROUND_MS;;) {
+    for (let restMs = BACKGROUND_MS, savedMs = this.#clock.nowMs();;) {
       this.#isSmallFleet = this.#sources.countMembers() <= SMALL_FLEET;
       await this.#clock.sleep(restMs, this.#stop);
       const startedMs = this.#clock.nowMs();
@@ -115,7 +121,21 @@ export class UsageSampler {
       }
       if (this.#stop.aborted) return;
       this.#forgetDeleted();
+      if (!this.#isYounger(savedMs, SAVE_MS)) {
+        savedMs = this.#clock.nowMs();
+        this.#archive.removeExcept(this.#sources.clusters().flatMap((id) => this.#keyOf(id) ?? []));
+        await this.save(this.#stop);
+      }
       restMs = Math.max(0, BACKGROUND_MS - Math.max(0, this.#clock.nowMs() - startedMs));
+    }
+  }
+
+  /** Saves the history of each cluster, until the signal aborts. */
+  async save(signal?: AbortSignal): Promise<void> {
+    for (const { key, history } of this.#clusters.values()) {
+      if (signal?.aborted) return;
+      this.#archive.save(key, history.list(this.#clock.nowMs()));
+      await longLoops.pause();
     }
   }
 
@@ -157,11 +177,20 @@ export class UsageSampler {
     return meter;
   }
 
+  #keyOf(cluster: string): string | undefined {
+    const life = this.#sources.lifeOf(cluster);
+    return life === undefined ? undefined : `${cluster} ${life}`;
+  }
+
   #clusterMeter(cluster: string): ClusterMeter | undefined {
-    const [life, known] = [this.#sources.lifeOf(cluster), this.#clusters.get(cluster)];
-    if (life === undefined) return undefined;
-    if (known?.life === life) return known;
-    const meter = { life, history: new History(), etcdAtMs: -Infinity, etcdTurn: 0 };
+    const [key, known] = [this.#keyOf(cluster), this.#clusters.get(cluster)];
+    if (key === undefined) return undefined;
+    if (known?.key === key) return known;
+    const history = new History(CLUSTER_RETENTION_MS, this.#archive.load(key));
+    // The time without a server is a gap. A point in its middle is not averaged with a sample.
+    const [last, nowMs] = [history.last, this.#clock.nowMs()];
+    if (last !== undefined) history.add({ timeMs: Math.min(nowMs, (last.timeMs + nowMs) / 2) });
+    const meter = { key, history, etcdAtMs: -Infinity, etcdTurn: 0 };
     this.#clusters.set(cluster, meter);
     return meter;
   }

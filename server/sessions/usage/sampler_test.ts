@@ -4,13 +4,16 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { virtualClock } from "../../../base/testing_clock.ts";
+import { openMachineStore } from "../../../link/logs/machine_store.ts";
 import { ReportSchema } from "../../../proto/gen/batuta/usage_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import type { UsageClient } from "../../../talos/usage.ts";
-import { History, RETENTION_MS } from "./history.ts";
+import { createUsageArchive, type UsageArchive } from "./archive.ts";
+import { CLUSTER_RETENTION_MS, History, RETENTION_MS } from "./history.ts";
 import { BACKGROUND_CALLS, LIVE_CALLS, type Member, UsageSampler } from "./sampler.ts";
 
 const MINUTE_MS = 60_000;
+const NO_ARCHIVE: UsageArchive = { load: () => [], save: () => {}, removeExcept: () => {} };
 
 /** The replies of a machine with 4 processors, of which one is busy, after `seconds` of uptime. */
 function repliesAfter(seconds: number, bootTime: bigint) {
@@ -41,8 +44,8 @@ function repliesAfter(seconds: number, bootTime: bigint) {
 }
 
 /** Clusters `cN` of `size` machines `mN`, of which the first three are control planes. */
-function fleetOf(machines: number, size = machines) {
-  const [clock, stop] = [virtualClock(), new AbortController()];
+function fleetOf(machines: number, size = machines, archive = NO_ARCHIVE, clock = virtualClock()) {
+  const stop = new AbortController();
   const members = new Map(Array.from({ length: machines }, (_, at): [string, Member] => {
     const cluster = `c${Math.floor(at / size)}`;
     return [`m${at}`, {
@@ -84,6 +87,7 @@ function fleetOf(machines: number, size = machines) {
           ? "offline"
           : { client: clientOf(id), links: ["eth0"], disks: ["/dev/sda"], maxPods: 110 },
     },
+    archive,
     clock,
     stop.signal,
   );
@@ -164,6 +168,40 @@ Deno.test("no history passes to a machine's next cluster, or to a cluster of the
   fleet.world.life = "second";
   fleet.members.set("m0", { id: "m0", cluster: "c9", membership: "c9", isControlPlane: true });
   deepStrictEqual([fleet.machine().history, fleet.cluster().history], [[], []]);
+});
+
+Deno.test("a cluster's history outlasts a crash, with a gap, but not its cluster", async () => {
+  const clock = virtualClock();
+  const limits = { retentionMs: 1, bytesPerMachine: 1, bytesInTotal: 1 };
+  const store = openMachineStore({ path: ":memory:", clock, onRemoved: () => {}, ...limits });
+  const warnings: string[] = [];
+  const archive = createUsageArchive(store.usage, { warn: (text) => void warnings.push(text) });
+  {
+    await using crashed = fleetOf(1, 1, archive, clock);
+    await crashed.clock.pass(20 * MINUTE_MS);
+  }
+  await clock.pass(60 * MINUTE_MS);
+  await using fleet = fleetOf(1, 1, archive, clock);
+  await fleet.look("cluster");
+  const memory = fleet.cluster().history.map(({ memory }) => memory);
+  deepStrictEqual(memory, [...Array(15).fill(2048), undefined, 2048]);
+  fleet.world.life = "second";
+  deepStrictEqual(fleet.cluster().history, []);
+  await clock.pass(16 * MINUTE_MS);
+  deepStrictEqual([store.usage.read("c0 first"), warnings], [undefined, []]);
+  store.close();
+  await clock.pass(31 * MINUTE_MS);
+  strictEqual(warnings.length, 1);
+});
+
+Deno.test("a week of a cluster's history has a bounded number of points", () => {
+  const history = new History(CLUSTER_RETENTION_MS);
+  const endMs = CLUSTER_RETENTION_MS + RETENTION_MS;
+  for (let timeMs = 0; timeMs <= endMs; timeMs += MINUTE_MS) history.add({ timeMs, cpu: 2 });
+  const points = history.list(endMs);
+  deepStrictEqual(points[0], { timeMs: RETENTION_MS + 59 * MINUTE_MS, cpu: 2 });
+  strictEqual(points.length, (7 * 24 - 6) + 361);
+  deepStrictEqual(new History(CLUSTER_RETENTION_MS, points).list(endMs), points);
 });
 
 Deno.test("50 machines are sampled in full, about every minute", async () => {
