@@ -2,13 +2,12 @@
 
 /** `batuta init`: sets up a new server. @module */
 
-import { existsSync } from "node:fs";
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { sh } from "../../base/shell.ts";
 import { usageError } from "../usage.ts";
 import { PORTS } from "./config_text.ts";
-import { requireNewServer, writeServerFiles } from "./files.ts";
+import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
 import { type Layout, layoutOf } from "./layout.ts";
 import { DISTRIBUTIONS } from "../../lang/distribution.ts";
 import { chooseSettings, type Flags, type Settings } from "./settings.ts";
@@ -52,7 +51,8 @@ async function init(options: InitOptions): Promise<void> {
     requireNewServer(layout, options.force ?? false);
     const settings = chooseSettings(options, mayAsk ? askOnTerminal : undefined);
     const written = await writeServerFiles(settings, layout);
-    console.log([...written, "", ...describeNextSteps(settings, layout)].join("\n"));
+    const steps = describeNextSteps(settings, layout, await findKeyToKeep(layout));
+    console.log([...written, "", ...steps].join("\n"));
   } catch (cause) {
     if (cause instanceof CodedError && cause.code === "invalidArgument") {
       throw usageError(formatError(cause));
@@ -72,7 +72,11 @@ function askOnTerminal(question: string): string {
   return new TextDecoder().decode(line.subarray(0, length)).trim();
 }
 
-function describeNextSteps({ distribution, factory, acme }: Settings, layout: Layout): string[] {
+function describeNextSteps(
+  { distribution, factory, acme }: Settings,
+  layout: Layout,
+  key: string | undefined,
+): string[] {
   const port = (number: number, protocol: string, clients: string): string =>
     `  ${`${number}/${protocol}`.padEnd(10)} ${clients}`;
   return [
@@ -80,9 +84,9 @@ function describeNextSteps({ distribution, factory, acme }: Settings, layout: La
     "That factory learns the join token of each image.",
     "",
     "Keep ONE key outside this host, for example in a password manager:",
-    existsSync(layout.recoveryKey)
-      ? `  ${layout.recoveryKey}: move it there now.`
-      : "  the recovery key that you have already moved away.",
+    key === undefined
+      ? "  the recovery key that you have already moved away."
+      : `  ${key}: ${key === layout.stateKey ? "copy" : "move"} it there now.`,
     '  With it, "batuta state restore" rebuilds this server from a backup, on any host.',
     "  Without it, the backups are useless once this host is lost.",
     "",

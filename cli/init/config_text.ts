@@ -64,11 +64,14 @@ talosVersions:
     kubernetes: ["1.34.1"]`;
 }
 
+/** The public keys that open the backups of etcd, and those of the server. */
+export type RecoveryKeys = Readonly<Record<"etcd" | "server", readonly string[]>>;
+
 /** Renders `batuta.yaml`. */
 export function renderConfig(
   settings: Settings,
   layout: Layout,
-  recoveryKeys: readonly string[],
+  recoveryKeys: RecoveryKeys,
 ): string {
   const at = (port: number): string => formatHostPort({ host: settings.domain, port });
   const inData = (name: string): string => scalar(join(layout.data, name));
@@ -78,7 +81,8 @@ export function renderConfig(
     const local = isIP(settings.domain) === 0 ? "127.0.0.1" : settings.domain;
     return scalar(formatHostPort({ host: isLocal ? local : all, port }));
   };
-  const keys = recoveryKeys.map((key) => `    - ${key}`).join("\n");
+  const list = (keys: readonly string[]): string =>
+    keys.map((key) => `\n    - ${key}`).join("") || " []";
   const text =
     `# The configuration of the Batuta server. The manual's configuration reference lists all keys.
 # After a change, run "batuta serve --config FILE --check-config" and restart the server.
@@ -119,13 +123,11 @@ etcdBackup:
   # A bucket replaces the folder as soon as you set one with "batuta ctl backup bucket".
   preferS3: true
   # The private half of a recovery key opens the backups of etcd without the server.
-  recoveryKeys:
-${keys}
+  recoveryKeys:${list(recoveryKeys.etcd)}
 
 serverBackup:
   # The private half of a recovery key restores this server on a new host.
-  recoveryKeys:
-${keys}
+  recoveryKeys:${list(recoveryKeys.server)}
 `;
   return setConfigKeys(
     text,

@@ -6,7 +6,7 @@ import { lchownSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.ts";
 import { createRecoveryKey } from "../backup.ts";
-import { renderConfig } from "./config_text.ts";
+import { type RecoveryKeys, renderConfig } from "./config_text.ts";
 import type { Layout } from "./layout.ts";
 import type { Settings } from "./settings.ts";
 
@@ -66,8 +66,16 @@ function createFile(path: string, text: string, mode: number): void {
   file.syncSync();
 }
 
-/** The public recovery keys to configure, and the content of a new key file if one is needed. */
-async function chooseRecoveryKeys(layout: Layout, oldConfig: string) {
+/** Searches the text, because `--force` must also replace a configuration that is invalid. */
+function recoveryKeysIn(config: string): RecoveryKeys {
+  const text = config.replace(/#.*/g, "");
+  const section = /(?:^|\n|\uFEFF)serverBackup:.*(?:\r?\n(?!\S).*)*/.exec(text)?.[0] ?? "";
+  const keysOf = (part: string) => [...new Set(part.match(/\bage1[a-z0-9]{58,}/g))];
+  return { etcd: keysOf(text), server: keysOf(section) };
+}
+
+/** The public halves of the keys in the recovery key file. */
+async function readStoredKeys(layout: Layout): Promise<string[]> {
   const { identityToRecipient } = await import("age-encryption");
   const stored = readIfPresent(layout.recoveryKey);
   const identities = stored?.match(/AGE-SECRET-KEY-[\w-]+/g) ?? [];
@@ -75,12 +83,29 @@ async function chooseRecoveryKeys(layout: Layout, oldConfig: string) {
     const message = `"${layout.recoveryKey}" contains no age key; move the file away`;
     throw new CodedError("failedPrecondition", message);
   }
+  return await Promise.all([...new Set(identities)].map(identityToRecipient));
+}
+
+/**
+ * The public recovery keys to configure, and the content of a new key file if one is needed. A
+ * server backup has the secrets of all clusters, so a key of etcd backups gets no access to it.
+ */
+async function chooseRecoveryKeys(layout: Layout, oldConfig: string) {
   // The private half of a configured key has usually been moved to another host.
-  const configured = oldConfig.replace(/#.*/g, "").match(/\bage1[a-z0-9]{58,}/g) ?? [];
-  const known = [...configured, ...await Promise.all(identities.map(identityToRecipient))];
-  if (known.length > 0) return { publicKeys: [...new Set(known)], text: undefined };
+  const { etcd, server } = recoveryKeysIn(oldConfig);
+  const added = (await readStoredKeys(layout)).filter((key) => !etcd.includes(key));
+  const keys = { etcd: [...etcd, ...added], server: [...server, ...added] };
+  if (keys.etcd.length > 0) return { keys, text: undefined };
   const { publicKey, text } = await createRecoveryKey();
-  return { publicKeys: [publicKey], text };
+  return { keys: { etcd: [publicKey], server: [publicKey] }, text };
+}
+
+/** The file on this host whose key opens the server's backups; absent if it was moved away. */
+export async function findKeyToKeep(layout: Layout): Promise<string | undefined> {
+  const { server } = recoveryKeysIn(readIfPresent(layout.config) ?? "");
+  if (server.length === 0) return layout.stateKey;
+  const stored = await readStoredKeys(layout);
+  return stored.some((key) => server.includes(key)) ? layout.recoveryKey : undefined;
 }
 
 /** Machines keep the join URL of their image, and `--acme` alone changes its scheme. */
@@ -105,7 +130,7 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
   const { parseConfig } = await import("../../server/config/parse_config.ts");
   const oldConfig = readIfPresent(layout.config);
   const recovery = await chooseRecoveryKeys(layout, oldConfig ?? "");
-  const text = renderConfig(settings, layout, recovery.publicKeys);
+  const text = renderConfig(settings, layout, recovery.keys);
   parseConfig(text);
   Deno.mkdirSync(layout.directory, { recursive: true, mode: layout.isSystem ? 0o755 : 0o700 });
   Deno.mkdirSync(layout.data, { recursive: true, mode: 0o700 });
@@ -134,5 +159,11 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
   }
   createFile(layout.config, text, layout.isSystem ? 0o644 : 0o600);
   lines.push(`Created the configuration ${layout.config}`);
+  if (recovery.keys.server.length === 0) {
+    lines.push(
+      "Warning: the recovery keys open only etcd backups, as before. " +
+        "If their owners may read the secrets of all clusters, add them to serverBackup.recoveryKeys",
+    );
+  }
   return [...lines, ...warnAboutJoinUrl(oldConfig ?? "", text, layout)];
 }

@@ -11,7 +11,7 @@ import {
 } from "node:assert/strict";
 import { identityToRecipient } from "age-encryption";
 import { renderConfig } from "./config_text.ts";
-import { requireNewServer, writeServerFiles } from "./files.ts";
+import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
 import { layoutOf } from "./layout.ts";
 import { chooseSettings, type Flags } from "./settings.ts";
 
@@ -20,7 +20,8 @@ const DOMAIN = "batuta.example.org";
 
 function configOf(flags: Flags, directory?: string) {
   const settings = chooseSettings({ domain: DOMAIN, ...flags }, undefined);
-  return parseConfig(renderConfig(settings, layoutOf(directory), [`age1${"q".repeat(58)}`]));
+  const keys = [`age1${"q".repeat(58)}`];
+  return parseConfig(renderConfig(settings, layoutOf(directory), { etcd: keys, server: keys }));
 }
 
 Deno.test("chooseSettings() asks for what the flags leave open, and again after a bad answer", () => {
@@ -100,6 +101,44 @@ Deno.test("writeServerFiles() creates private files and never replaces a key", a
     throws(() => requireNewServer(layout, true), /restore the key first/);
   } finally {
     await Deno.remove(home, { recursive: true });
+  }
+});
+
+Deno.test("writeServerFiles() lets no key of etcd backups open the server's backups", async () => {
+  const layout = layoutOf(await Deno.makeTempDir());
+  const settings = chooseSettings({ domain: DOMAIN }, undefined);
+  const replace = async (oldConfig?: string) => {
+    if (oldConfig !== undefined) Deno.writeTextFileSync(layout.config, oldConfig);
+    const lines = await writeServerFiles(settings, layout);
+    const { etcdBackup, serverBackup } = parseConfig(Deno.readTextFileSync(layout.config));
+    return {
+      etcd: etcdBackup.recoveryKeys,
+      server: serverBackup.recoveryKeys,
+      warns: lines.some((line) => line.includes("serverBackup.recoveryKeys")),
+      keep: await findKeyToKeep(layout),
+    };
+  };
+  try {
+    const first = await replace();
+    const [own = "", other] = [first.etcd[0], `age1${"q".repeat(58)}`];
+    deepStrictEqual(first, { etcd: [own], server: [own], warns: false, keep: layout.recoveryKey });
+    const etcd = `etcdBackup:\n  recoveryKeys: [${own}, ${other}]\n`;
+    const server = (key: string) => `serverBackup:\r\n\r\n# a\r\n  recoveryKeys:\r\n  - ${key}\r\n`;
+    const both = { etcd: [own, other], warns: false };
+    deepStrictEqual(await replace(server(own) + etcd), { ...first, ...both });
+    deepStrictEqual(await replace(etcd + server(other)), {
+      ...both,
+      server: [other],
+      keep: undefined,
+    });
+    deepStrictEqual(await replace(etcd), {
+      ...both,
+      server: [],
+      warns: true,
+      keep: layout.stateKey,
+    });
+  } finally {
+    await Deno.remove(layout.directory, { recursive: true });
   }
 });
 
