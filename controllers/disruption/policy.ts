@@ -4,17 +4,15 @@
 
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
   type DisruptionBudget,
   disruptionBudgetOf,
   drainModeOf,
 } from "../../resources/cluster/disruption_budget.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { type Settings, settingsOf } from "../../resources/cluster/settings.ts";
+import type { Settings } from "../../resources/cluster/settings.ts";
+import { readMachineSettings } from "../upgrade/machine_settings.ts";
 
 /** The settings that decide how a machine is taken down, with the server's defaults. */
 export interface DisruptionPolicy {
@@ -30,9 +28,7 @@ export function readDisruptionPolicy(
   cluster: string,
   machine = "",
 ): DisruptionPolicy {
-  const node = peekResource(state, MachineSetNode, machine)?.metadata;
-  const set = peekResource(state, MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "")?.metadata;
-  const settings = settingsOf(peekResource(state, Cluster, cluster)?.metadata, set, node);
+  const settings = readMachineSettings(state, cluster, machine);
   const policy = peekResource(state, RiskPolicy, RISK_POLICY_ID);
   const hasJobs =
     listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: cluster }).length > 0;

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A controller input with the settings of a machine. @module */
+/** Reads the settings of a machine, as a controller input or from the state. @module */
 
 import { derived, one, parent } from "../../cosi/inputs.ts";
+import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { settingsOf } from "../../resources/cluster/settings.ts";
+import { type Settings, settingsOf } from "../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 
 /** The settings that apply to a ClusterMachine; the narrowest scope wins. */
@@ -15,3 +16,10 @@ export const MACHINE_SETTINGS = derived({
   set: parent(MachineSet, LABEL_MACHINE_SET),
   node: one(MachineSetNode),
 }, ({ cluster, set, node }) => settingsOf(cluster?.metadata, set?.metadata, node?.metadata));
+
+/** The same settings, for code without inputs. */
+export function readMachineSettings(state: StateView, cluster: string, machine: string): Settings {
+  const node = peekResource(state, MachineSetNode, machine)?.metadata;
+  const set = peekResource(state, MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "")?.metadata;
+  return settingsOf(peekResource(state, Cluster, cluster)?.metadata, set, node);
+}

@@ -12,15 +12,11 @@ import {
   namesSchematic,
   PLAIN_SCHEMATIC,
 } from "../../controllers/config/install/install_image.ts";
+import { readMachineSettings } from "../../controllers/upgrade/machine_settings.ts";
 import { isSameSchematic } from "../../controllers/upgrade/system_image.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, replaceResource } from "../../cosi/typed.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { settingsOf } from "../../resources/cluster/settings.ts";
-import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import type { Difference } from "./newer_versions.ts";
@@ -40,9 +36,7 @@ export function findOtherSchematic(
 ): Difference[] {
   const { installed, adopted } = peekResource(state, MachineUpgrade, machine)?.spec ?? {};
   const desired = peekResource(state, SchematicConfiguration, machine)?.spec.schematicId;
-  const node = peekResource(state, MachineSetNode, machine)?.metadata;
-  const set = peekResource(state, MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "")?.metadata;
-  const settings = settingsOf(peekResource(state, Cluster, cluster)?.metadata, set, node);
+  const settings = readMachineSettings(state, cluster, machine);
   const source = installSourceOf(
     peekResource(state, ClusterConfigVersion, cluster),
     UNPINNED,
