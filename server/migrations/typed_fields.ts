@@ -137,7 +137,8 @@ const TYPES = [
         since: timeOf(since),
       });
     },
-    "draining-pods": (text, spec) => withRemoval(spec, { drainingPods: listOf(text) }),
+    // The drain lists its pods again.
+    "draining-pods": () => ({}),
     "reset-in-boot": (resetInBoot, spec) => withRemoval(spec, { resetInBoot }),
     "reset-at": (text, spec) => withRemoval(spec, { resetAt: timeOf(text) }),
     "reset-boots": (text, spec) => withRemoval(spec, { resetBoots: Number(text) }),

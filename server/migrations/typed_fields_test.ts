@@ -55,7 +55,6 @@ Deno.test("a change in try mode and a reset keep their steps and times", async (
       removal: {
         step: "REMOVAL_STEP_RESET",
         since: TIME,
-        drainingPods: ["p", "q"],
         resetInBoot: "key=",
         resetAt: TIME,
         resetBoots: 2,
