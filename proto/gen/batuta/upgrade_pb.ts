@@ -151,7 +151,7 @@ export type MachineUpgradeSpec = Message<"batuta.MachineUpgradeSpec"> & {
   log: string[];
 
   /**
-   * The UIDs of the pods that the drain waits for; empty until they are listed.
+   * Only release 0.2.0 has set it.
    *
    * @generated from field: repeated string draining_pods = 19;
    */
