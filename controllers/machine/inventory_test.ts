@@ -140,6 +140,7 @@ Deno.test("inventoryOf() shows no secret of the command line or of the schematic
         metadata: { name: "schematic", version: "abc", extraInfo: `extraKernelArgs: [${secret}]` },
       }),
       fakeResource(TalosExtensionStatus, "m/1", { metadata: { name: "iscsi-tools" } }),
+      fakeResource(TalosExtensionStatus, "m/2", { metadata: { name: "embedded-config" } }),
     ],
   });
   strictEqual(kernelCmdline?.includes("SECRET"), false);
