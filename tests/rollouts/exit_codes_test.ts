@@ -52,6 +52,9 @@ Deno.test("commands that wait report what happened", async (test) => {
   });
 
   await test.step("a patch that stops the API server is never ready", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const template = cleanup.adopt(await Deno.makeTempFile({ suffix: ".yaml" }), Deno.remove);
+    await expect(0, `template export ${CLUSTER} --force -f ${template}`, /^/);
     const data = "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}";
     await putResource(state, ConfigPatch, { id: "bad", labels, spec: { data } });
     await until(
@@ -61,6 +64,11 @@ Deno.test("commands that wait report what happened", async (test) => {
     );
     equal(await isReady(state), false);
     await expect(1, "cluster status --wait 1s", /not ready after 1s: .*health gate/);
+    await expect(
+      1,
+      `template sync -f ${template} --wait-ready 1s`,
+      /not rolled out: .*health gate/,
+    );
     await removeResource(state, ConfigPatch, "bad");
     await completes();
     equal(machine.disk.config?.includes("no-such-flag"), false);
