@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/view.proto.
  */
 export const file_batuta_view: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSKAAwoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISAASEQoHYnVuZGxlcxgKIAEoCEgAEhgKDm1hY2hpbmVfZXZlbnRzGAsgASgJSABCBgoEd2hhdCIyChJVbnN1YnNjcmliZVJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0iRgoKRmxlZXRRdWVyeRIWCg5vbmx5X25lZWRzX3lvdRgBIAEoCBIPCgdjbHVzdGVyGAIgASgJEg8KB21hY2hpbmUYAyABKAkiWwoNUmVzb3VyY2VRdWVyeRIMCgR0eXBlGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIKCgJpZBgDIAEoCRIOCgZsYWJlbHMYBCABKAkSDQoFbGltaXQYBSABKA0iQwoMRXhwbGFpblF1ZXJ5EiEKBHJlZnMYASADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSEAoIaXNfYnJpZWYYAiABKAgiKQoITG9nUXVlcnkSDwoHbWFjaGluZRgBIAEoCRIMCgR0YWlsGAIgASgNIjgKClVzYWdlUXVlcnkSEQoHY2x1c3RlchgBIAEoCUgAEhEKB21hY2hpbmUYAiABKAlIAEIECgJvZiKEAwoGVXBkYXRlEg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNEisKBWZsZWV0GAMgASgLMhouYmF0dXRhLnZpZXcudjEuRmxlZXRCYXRjaEgAEjIKCXJlc291cmNlcxgEIAEoCzIdLmJhdHV0YS52aWV3LnYxLlJlc291cmNlQmF0Y2hIABIyCgtleHBsYW5hdGlvbhgFIAEoCzIbLmJhdHV0YS52aWV3LnYxLkV4cGxhbmF0aW9uSAASKQoFbGluZXMYBiABKAsyGC5iYXR1dGEudmlldy52MS5Mb2dMaW5lc0gAEhAKBnN5bmNlZBgHIAEoCEgAEioKB2ZhaWx1cmUYCCABKAsyFy5iYXR1dGEudmlldy52MS5GYWlsdXJlSAASDwoFdXNhZ2UYCSABKAxIABISCghwcm9ncmVzcxgKIAEoDEgAEhUKC2xhc3RfY2hhbmdlGAsgASgESAASFwoNYW5ub3VuY2VtZW50cxgMIAEoBEgAQgkKB2NvbnRlbnQiKAoHRmFpbHVyZRIMCgRjb2RlGAEgASgNEg8KB21lc3NhZ2UYAiABKAki0gIKCkZsZWV0QmF0Y2gSCwoDaWRzGAEgAygJEg0KBW5hbWVzGAIgAygJEg8KB2NsdXN0ZXIYAyADKA0SCwoDc2V0GAQgAygNEisKBXN0YXRlGAUgAygOMhwuYmF0dXRhLnZpZXcudjEuTWFjaGluZVN0YXRlEg0KBWZsYWdzGAYgAygNEg0KBXRhbG9zGAcgAygNEg4KBnJlYXNvbhgIIAMoDRINCgVzaW5jZRgJIAMoDRIPCgdyZW1vdmVkGAogAygJEg8KB3N0cmluZ3MYCyADKAkSDgoGbGFiZWxzGAwgAygNEhQKDGxhYmVsX2NvdW50cxgNIAMoDRIRCglhZGRyZXNzZXMYDiADKAkSDwoHc2VyaWFscxgPIAMoCRINCgVzdGFnZRgQIAMoDRIQCghwcm92aWRlchgRIAMoDRITCgt1bmF2YWlsYWJsZRgSIAMoDSJCCg1SZXNvdXJjZUJhdGNoEhEKCXJlc291cmNlcxgBIAMoDBIPCgdyZW1vdmVkGAIgAygJEg0KBXRvdGFsGAMgASgNIhkKCExvZ0xpbmVzEg0KBWxpbmVzGAEgAygJIlkKC0V4cGxhbmF0aW9uEisKCW9ic3RhY2xlcxgBIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEgwKBHRleHQYAiABKAkSDwoHb21pdHRlZBgDIAEoDSK6AgoIT2JzdGFjbGUSDgoGcmVhc29uGAEgASgJEg0KBWNvdW50GAIgASgNEiEKBHJlZnMYAyADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDQoFc2luY2UYBCABKA0SEAoIYXR0ZW1wdHMYBSABKA0SFAoMbmVlZHNfcGVyc29uGAYgASgIEhEKCW5leHRfc3RlcBgHIAEoCRIPCgdjb21tYW5kGAggASgJEiMKBWNoYWluGAkgAygLMhQuYmF0dXRhLnZpZXcudjEuU3RlcBIPCgdtYWNoaW5lGAogASgJEgwKBGNvZGUYCyABKAkSEAoIc2V2ZXJpdHkYDCABKAkSEgoKaXNfbWlzc2luZxgNIAEoCBIVCg1tYWNoaW5lX25hbWVzGA4gAygJEhAKCGlzX2ZhdWx0GA8gASgIIjYKBFN0ZXASDAoEdGV4dBgBIAEoCRIgCgNyZWYYAiABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiLAoNU2VhcmNoUmVxdWVzdBIMCgR0ZXh0GAEgASgJEg0KBWxpbWl0GAIgASgNIj8KC1NlYXJjaFJlcGx5EiEKBGhpdHMYASADKAsyEy5iYXR1dGEudmlldy52MS5IaXQSDQoFdG90YWwYAiABKA0iZAoDSGl0EiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgRuYW1lGAIgASgJEg0KBXN0YXRlGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkSDQoFbWF0Y2gYBSABKAkiEQoPRGlhZ25vc2VSZXF1ZXN0IsUBCglEaWFnbm9zaXMSMwoIZmluZGluZ3MYASADKAsyIS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXMuRmluZGluZxIPCgdza2lwcGVkGAIgAygJGnIKB0ZpbmRpbmcSDAoEY29kZRgBIAEoCRISCgppc19zZXJpb3VzGAIgASgIEg8KB2NsdXN0ZXIYAyABKAkSDwoHbWVzc2FnZRgEIAEoCRIRCgluZXh0X3N0ZXAYBSABKAkSEAoIY29tbWFuZHMYBiADKAkqTwoMTWFjaGluZVN0YXRlEgsKB1JVTk5JTkcQABIMCghDSEFOR0lORxABEg0KCU5FRURTX1lPVRACEgsKB09GRkxJTkUQAxIICgRGUkVFEAQqyQEKC01hY2hpbmVGbGFnEggKBE5PTkUQABINCglDT05ORUNURUQQARIRCg1DT05UUk9MX1BMQU5FEAISCgoGTE9DS0VEEAQSDwoLTUFJTlRFTkFOQ0UQCBIJCgVSRUFEWRAQEg0KCUFWQUlMQUJMRRAgEg0KCVJFUExBQ0lORxBAEg0KCENPUkRPTkVEEIABEhQKD0RSQUlOX1JFUVVFU1RFRBCAAhIMCgdEUkFJTkVEEIAEEhUKEFJFQk9PVF9SRVFVRVNURUQQgAgysQMKC1ZpZXdTZXJ2aWNlEkEKBkZvbGxvdxIdLmJhdHV0YS52aWV3LnYxLkZvbGxvd1JlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJDCglTdWJzY3JpYmUSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJHCgtVbnN1YnNjcmliZRIiLmJhdHV0YS52aWV3LnYxLlVuc3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSQwoFV2F0Y2gSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhYuYmF0dXRhLnZpZXcudjEuVXBkYXRlMAESRAoGU2VhcmNoEh0uYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcGx5EkYKCERpYWdub3NlEh8uYmF0dXRhLnZpZXcudjEuRGlhZ25vc2VSZXF1ZXN0GhkuYmF0dXRhLnZpZXcudjEuRGlhZ25vc2lzYgZwcm90bzM");
+  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSKAAwoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISAASEQoHYnVuZGxlcxgKIAEoCEgAEhgKDm1hY2hpbmVfZXZlbnRzGAsgASgJSABCBgoEd2hhdCIyChJVbnN1YnNjcmliZVJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0iRgoKRmxlZXRRdWVyeRIWCg5vbmx5X25lZWRzX3lvdRgBIAEoCBIPCgdjbHVzdGVyGAIgASgJEg8KB21hY2hpbmUYAyABKAkiWwoNUmVzb3VyY2VRdWVyeRIMCgR0eXBlGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIKCgJpZBgDIAEoCRIOCgZsYWJlbHMYBCABKAkSDQoFbGltaXQYBSABKA0iQwoMRXhwbGFpblF1ZXJ5EiEKBHJlZnMYASADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSEAoIaXNfYnJpZWYYAiABKAgiKQoITG9nUXVlcnkSDwoHbWFjaGluZRgBIAEoCRIMCgR0YWlsGAIgASgNIjgKClVzYWdlUXVlcnkSEQoHY2x1c3RlchgBIAEoCUgAEhEKB21hY2hpbmUYAiABKAlIAEIECgJvZiKEAwoGVXBkYXRlEg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNEisKBWZsZWV0GAMgASgLMhouYmF0dXRhLnZpZXcudjEuRmxlZXRCYXRjaEgAEjIKCXJlc291cmNlcxgEIAEoCzIdLmJhdHV0YS52aWV3LnYxLlJlc291cmNlQmF0Y2hIABIyCgtleHBsYW5hdGlvbhgFIAEoCzIbLmJhdHV0YS52aWV3LnYxLkV4cGxhbmF0aW9uSAASKQoFbGluZXMYBiABKAsyGC5iYXR1dGEudmlldy52MS5Mb2dMaW5lc0gAEhAKBnN5bmNlZBgHIAEoCEgAEioKB2ZhaWx1cmUYCCABKAsyFy5iYXR1dGEudmlldy52MS5GYWlsdXJlSAASDwoFdXNhZ2UYCSABKAxIABISCghwcm9ncmVzcxgKIAEoDEgAEhUKC2xhc3RfY2hhbmdlGAsgASgESAASFwoNYW5ub3VuY2VtZW50cxgMIAEoBEgAQgkKB2NvbnRlbnQiKAoHRmFpbHVyZRIMCgRjb2RlGAEgASgNEg8KB21lc3NhZ2UYAiABKAki0gIKCkZsZWV0QmF0Y2gSCwoDaWRzGAEgAygJEg0KBW5hbWVzGAIgAygJEg8KB2NsdXN0ZXIYAyADKA0SCwoDc2V0GAQgAygNEisKBXN0YXRlGAUgAygOMhwuYmF0dXRhLnZpZXcudjEuTWFjaGluZVN0YXRlEg0KBWZsYWdzGAYgAygNEg0KBXRhbG9zGAcgAygNEg4KBnJlYXNvbhgIIAMoDRINCgVzaW5jZRgJIAMoDRIPCgdyZW1vdmVkGAogAygJEg8KB3N0cmluZ3MYCyADKAkSDgoGbGFiZWxzGAwgAygNEhQKDGxhYmVsX2NvdW50cxgNIAMoDRIRCglhZGRyZXNzZXMYDiADKAkSDwoHc2VyaWFscxgPIAMoCRINCgVzdGFnZRgQIAMoDRIQCghwcm92aWRlchgRIAMoDRITCgt1bmF2YWlsYWJsZRgSIAMoDSJCCg1SZXNvdXJjZUJhdGNoEhEKCXJlc291cmNlcxgBIAMoDBIPCgdyZW1vdmVkGAIgAygJEg0KBXRvdGFsGAMgASgNIhkKCExvZ0xpbmVzEg0KBWxpbmVzGAEgAygJIlkKC0V4cGxhbmF0aW9uEisKCW9ic3RhY2xlcxgBIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEgwKBHRleHQYAiABKAkSDwoHb21pdHRlZBgDIAEoDSLmAgoIT2JzdGFjbGUSDgoGcmVhc29uGAEgASgJEg0KBWNvdW50GAIgASgNEiEKBHJlZnMYAyADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDQoFc2luY2UYBCABKA0SEAoIYXR0ZW1wdHMYBSABKA0SFAoMbmVlZHNfcGVyc29uGAYgASgIEhEKCW5leHRfc3RlcBgHIAEoCRIPCgdjb21tYW5kGAggASgJEiMKBWNoYWluGAkgAygLMhQuYmF0dXRhLnZpZXcudjEuU3RlcBIPCgdtYWNoaW5lGAogASgJEgwKBGNvZGUYCyABKAkSEAoIc2V2ZXJpdHkYDCABKAkSEgoKaXNfbWlzc2luZxgNIAEoCBIVCg1tYWNoaW5lX25hbWVzGA4gAygJEhAKCGlzX2ZhdWx0GA8gASgIEioKCGluY2lkZW50GBAgASgLMhguYmF0dXRhLnZpZXcudjEuSW5jaWRlbnQi6wEKCEluY2lkZW50EhAKCGhlYWRsaW5lGAEgASgJEhEKCWNvbXBvbmVudBgCIAEoCRILCgNsb2cYAyADKAkSDQoFZXJyb3IYBCABKAkSLwoHcGF0Y2hlcxgFIAMoCzIeLmJhdHV0YS52aWV3LnYxLkluY2lkZW50LlBhdGNoEhMKC2F1dG9fcmV2ZXJ0GAYgASgJEg8KB2NsdXN0ZXIYByABKAkaRwoFUGF0Y2gSCgoCaWQYASABKAkSDgoGY2hhbmdlGAIgASgEEg4KBmFkdmljZRgDIAEoCRISCgppc19kZWxldGVkGAQgASgIIjYKBFN0ZXASDAoEdGV4dBgBIAEoCRIgCgNyZWYYAiABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiLAoNU2VhcmNoUmVxdWVzdBIMCgR0ZXh0GAEgASgJEg0KBWxpbWl0GAIgASgNIj8KC1NlYXJjaFJlcGx5EiEKBGhpdHMYASADKAsyEy5iYXR1dGEudmlldy52MS5IaXQSDQoFdG90YWwYAiABKA0iZAoDSGl0EiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgRuYW1lGAIgASgJEg0KBXN0YXRlGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkSDQoFbWF0Y2gYBSABKAkiEQoPRGlhZ25vc2VSZXF1ZXN0IsUBCglEaWFnbm9zaXMSMwoIZmluZGluZ3MYASADKAsyIS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXMuRmluZGluZxIPCgdza2lwcGVkGAIgAygJGnIKB0ZpbmRpbmcSDAoEY29kZRgBIAEoCRISCgppc19zZXJpb3VzGAIgASgIEg8KB2NsdXN0ZXIYAyABKAkSDwoHbWVzc2FnZRgEIAEoCRIRCgluZXh0X3N0ZXAYBSABKAkSEAoIY29tbWFuZHMYBiADKAkqTwoMTWFjaGluZVN0YXRlEgsKB1JVTk5JTkcQABIMCghDSEFOR0lORxABEg0KCU5FRURTX1lPVRACEgsKB09GRkxJTkUQAxIICgRGUkVFEAQqyQEKC01hY2hpbmVGbGFnEggKBE5PTkUQABINCglDT05ORUNURUQQARIRCg1DT05UUk9MX1BMQU5FEAISCgoGTE9DS0VEEAQSDwoLTUFJTlRFTkFOQ0UQCBIJCgVSRUFEWRAQEg0KCUFWQUlMQUJMRRAgEg0KCVJFUExBQ0lORxBAEg0KCENPUkRPTkVEEIABEhQKD0RSQUlOX1JFUVVFU1RFRBCAAhIMCgdEUkFJTkVEEIAEEhUKEFJFQk9PVF9SRVFVRVNURUQQgAgysQMKC1ZpZXdTZXJ2aWNlEkEKBkZvbGxvdxIdLmJhdHV0YS52aWV3LnYxLkZvbGxvd1JlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJDCglTdWJzY3JpYmUSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJHCgtVbnN1YnNjcmliZRIiLmJhdHV0YS52aWV3LnYxLlVuc3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSQwoFV2F0Y2gSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhYuYmF0dXRhLnZpZXcudjEuVXBkYXRlMAESRAoGU2VhcmNoEh0uYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcGx5EkYKCERpYWdub3NlEh8uYmF0dXRhLnZpZXcudjEuRGlhZ25vc2VSZXF1ZXN0GhkuYmF0dXRhLnZpZXcudjEuRGlhZ25vc2lzYgZwcm90bzM");
 
 /**
  * @generated from message batuta.view.v1.FollowRequest
@@ -802,6 +802,13 @@ export type Obstacle = Message<"batuta.view.v1.Obstacle"> & {
    * @generated from field: bool is_fault = 15;
    */
   isFault: boolean;
+
+  /**
+   * Set if `machine` has failed the health gate after a configuration change.
+   *
+   * @generated from field: batuta.view.v1.Incident incident = 16;
+   */
+  incident?: Incident | undefined;
 };
 
 /**
@@ -810,6 +817,103 @@ export type Obstacle = Message<"batuta.view.v1.Obstacle"> & {
  */
 export const ObstacleSchema: GenMessage<Obstacle> = /*@__PURE__*/
   messageDesc(file_batuta_view, 16);
+
+/**
+ * @generated from message batuta.view.v1.Incident
+ */
+export type Incident = Message<"batuta.view.v1.Incident"> & {
+  /**
+   * One line, such as "kubelet keeps exiting on worker-1".
+   *
+   * @generated from field: string headline = 1;
+   */
+  headline: string;
+
+  /**
+   * The Talos service or static pod that `log` is from.
+   *
+   * @generated from field: string component = 2;
+   */
+  component: string;
+
+  /**
+   * Without secrets and control characters.
+   *
+   * @generated from field: repeated string log = 3;
+   */
+  log: string[];
+
+  /**
+   * The error message in the log, or the error of a probe; may be empty.
+   *
+   * @generated from field: string error = 4;
+   */
+  error: string;
+
+  /**
+   * Empty for callers who may not read patches.
+   *
+   * @generated from field: repeated batuta.view.v1.Incident.Patch patches = 5;
+   */
+  patches: Incident_Patch[];
+
+  /**
+   * What the cluster's automatic revert does about it; empty if that is off.
+   *
+   * @generated from field: string auto_revert = 6;
+   */
+  autoRevert: string;
+
+  /**
+   * @generated from field: string cluster = 7;
+   */
+  cluster: string;
+};
+
+/**
+ * Describes the message batuta.view.v1.Incident.
+ * Use `create(IncidentSchema)` to create a new message.
+ */
+export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 17);
+
+/**
+ * A config patch that may be the cause.
+ *
+ * @generated from message batuta.view.v1.Incident.Patch
+ */
+export type Incident_Patch = Message<"batuta.view.v1.Incident.Patch"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The change to revert, by its number in the change history; 0 if there is none.
+   *
+   * @generated from field: uint64 change = 2;
+   */
+  change: bigint;
+
+  /**
+   * What to do instead of a revert.
+   *
+   * @generated from field: string advice = 3;
+   */
+  advice: string;
+
+  /**
+   * @generated from field: bool is_deleted = 4;
+   */
+  isDeleted: boolean;
+};
+
+/**
+ * Describes the message batuta.view.v1.Incident.Patch.
+ * Use `create(Incident_PatchSchema)` to create a new message.
+ */
+export const Incident_PatchSchema: GenMessage<Incident_Patch> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 17, 0);
 
 /**
  * @generated from message batuta.view.v1.Step
@@ -831,7 +935,7 @@ export type Step = Message<"batuta.view.v1.Step"> & {
  * Use `create(StepSchema)` to create a new message.
  */
 export const StepSchema: GenMessage<Step> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 17);
+  messageDesc(file_batuta_view, 18);
 
 /**
  * @generated from message batuta.view.v1.SearchRequest
@@ -858,7 +962,7 @@ export type SearchRequest = Message<"batuta.view.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 18);
+  messageDesc(file_batuta_view, 19);
 
 /**
  * @generated from message batuta.view.v1.SearchReply
@@ -880,7 +984,7 @@ export type SearchReply = Message<"batuta.view.v1.SearchReply"> & {
  * Use `create(SearchReplySchema)` to create a new message.
  */
 export const SearchReplySchema: GenMessage<SearchReply> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 19);
+  messageDesc(file_batuta_view, 20);
 
 /**
  * @generated from message batuta.view.v1.Hit
@@ -923,7 +1027,7 @@ export type Hit = Message<"batuta.view.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 20);
+  messageDesc(file_batuta_view, 21);
 
 /**
  * @generated from message batuta.view.v1.DiagnoseRequest
@@ -936,7 +1040,7 @@ export type DiagnoseRequest = Message<"batuta.view.v1.DiagnoseRequest"> & {
  * Use `create(DiagnoseRequestSchema)` to create a new message.
  */
 export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 21);
+  messageDesc(file_batuta_view, 22);
 
 /**
  * The ways in which a server and its clusters are not prepared for a failure.
@@ -964,7 +1068,7 @@ export type Diagnosis = Message<"batuta.view.v1.Diagnosis"> & {
  * Use `create(DiagnosisSchema)` to create a new message.
  */
 export const DiagnosisSchema: GenMessage<Diagnosis> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 22);
+  messageDesc(file_batuta_view, 23);
 
 /**
  * @generated from message batuta.view.v1.Diagnosis.Finding
@@ -1015,7 +1119,7 @@ export type Diagnosis_Finding = Message<"batuta.view.v1.Diagnosis.Finding"> & {
  * Use `create(Diagnosis_FindingSchema)` to create a new message.
  */
 export const Diagnosis_FindingSchema: GenMessage<Diagnosis_Finding> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 22, 0);
+  messageDesc(file_batuta_view, 23, 0);
 
 /**
  * @generated from enum batuta.view.v1.MachineState
