@@ -4,11 +4,21 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { EventRequest } from "../../proto/gen/siderolink/events_pb.ts";
-import type { EventsRequest, MachineService } from "../../proto/gen/talos/machine_pb.ts";
+import { ContainerDriver } from "../../proto/gen/talos/common_pb.ts";
+import type {
+  EventsRequest,
+  LogsRequest,
+  MachineService,
+} from "../../proto/gen/talos/machine_pb.ts";
 import type { Handlers } from "../../rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
+import { startErrorOf, versionOf } from "../kubernetes/components.ts";
+import { sandboxError } from "../kubernetes/containerd.ts";
+import { containerIdOf, isPending } from "../kubernetes/node_object.ts";
+import type { PodName } from "../kubernetes/runtime.ts";
 import { secondsOfXid } from "../logs/events.ts";
 import { formatKernelLine } from "../logs/kernel_log.ts";
+import { asContainerLog, exitOutput, sandboxOutput, startOutput } from "../logs/process_output.ts";
 import { serviceHistory } from "./service_calls.ts";
 import type { Signal } from "../signal.ts";
 
@@ -35,24 +45,19 @@ export function logHandlers(boot: Boot): Partial<Handlers<typeof MachineService>
       }
     },
     logsContainers: () => ({ messages: [{ ids: ["kernel", ...boot.services.keys()].sort() }] }),
-    logs: async function* ({ id, namespace, follow, tailLines }, { signal }) {
-      if (namespace !== "system" && id !== "kubelet") {
-        throw new CodedError("unknown", `container "${id}" not found`);
-      }
-      if (id === "kernel") {
+    logs: async function* (request, { signal }) {
+      const { id, namespace, follow, tailLines } = request;
+      if (namespace === "system" && id === "kernel") {
         for await (const line of read(kernel, tailLines, follow, signal)) {
           yield* chunks(formatKernelLine(line));
         }
         return;
       }
-      if (!boot.services.has(id)) throw new CodedError("unknown", `log "${id}" was not registered`);
-      const journal = { list: () => serviceHistory(boot, id), changed: boot.core.changed };
-      for await (const status of read(journal, tailLines, follow, signal)) {
-        const { changedMs, state, message, output } = status;
-        if (output !== "") yield* chunks(`${output}\n`);
-        yield* chunks(
-          `${new Date(changedMs).toISOString()} service[${id}](${state}): ${message}\n`,
-        );
+      const isService = namespace === "system" || id === "kubelet";
+      const list = isService ? serviceLog(boot, id) : containerLog(boot, request);
+      const journal = { list, changed: boot.core.changed };
+      for await (const { output } of read(journal, tailLines, follow, signal)) {
+        yield* chunks(`${output}\n`);
       }
     },
     events: async function* (request, { signal }) {
@@ -73,6 +78,35 @@ export function logHandlers(boot: Boot): Partial<Handlers<typeof MachineService>
       }
     },
   };
+}
+
+type Log = () => readonly { readonly output: string }[];
+
+/** A service's log has only the output of its process. State changes are in its events. */
+function serviceLog(boot: Boot, id: string): Log {
+  if (!boot.services.has(id)) throw new CodedError("unknown", `log "${id}" was not registered`);
+  const error = id === "cri" ? sandboxError(boot.config?.documents ?? []) : undefined;
+  const more = error ? [{ output: sandboxOutput(error, boot.core.clock.nowMs()) }] : [];
+  return () => [...serviceHistory(boot, id).filter(({ output }) => output !== ""), ...more];
+}
+
+/** The log of a static pod's container, named `NAMESPACE/POD:CONTAINER` with an optional `:ID`. */
+function containerLog(boot: Boot, { id, namespace, driver }: LogsRequest): Log {
+  const { pods, fetchedManifests, kubeletSpec } = boot.kubernetes;
+  const [podName, container, containerId = ""] = id.split(":");
+  const name = container as PodName;
+  const [pod, manifest] = [pods.get(name), fetchedManifests.get(name)];
+  if (
+    namespace !== "k8s.io" || driver !== ContainerDriver.CRI || !pod || !manifest ||
+    podName !== `kube-system/${name}-${kubeletSpec?.nodeName}` || isPending(pod) ||
+    !containerIdOf(pod).includes(containerId)
+  ) throw new CodedError("unknown", `container "${id}" not found`);
+  const [error, atMs] = [startErrorOf(boot, name, manifest), pod.startedMs ?? pod.createdMs];
+  const output = error === undefined
+    ? startOutput(name, versionOf(pod.image), atMs)
+    : exitOutput(name, error, atMs);
+  const lines = asContainerLog(output, atMs).split("\n").map((output) => ({ output }));
+  return () => lines;
 }
 
 /** Yields the last `tail` entries (all if negative), and then new entries. */

@@ -51,7 +51,7 @@ export interface ServiceStatus {
   readonly state: ServiceState;
   readonly health: ServiceHealth;
   readonly message: string;
-  /** The last line that the process wrote before this state. */
+  /** What the process wrote before this state. */
   readonly output: string;
   readonly changedMs: number;
   readonly healthChangedMs: number;

@@ -2,6 +2,7 @@
 
 /** A Talos service whose process exits right after each start. @module */
 
+import { exitOutput } from "../logs/process_output.ts";
 import type { Boot, ServiceHealth } from "./boot.ts";
 import { setService } from "./status.ts";
 import { REAL_MS, scaled, waitUpTo } from "./timing.ts";
@@ -15,8 +16,8 @@ const SHORTEST_RESTART_MS = 500;
  */
 export async function crashLoop(
   boot: Boot,
-  id: string,
-  output: string,
+  id: "kubelet" | "etcd",
+  error: string,
   isOver: () => boolean,
 ): Promise<void> {
   const restartMs = Math.max(SHORTEST_RESTART_MS, scaled(boot, REAL_MS.serviceRestart));
@@ -25,6 +26,7 @@ export async function crashLoop(
   for (let health: ServiceHealth = "unknown";; health = "unhealthy") {
     setService(boot, id, "Running", startedMessage(id), { health });
     if (await waitUpTo(boot, scaled(boot, REAL_MS.crash), isOver)) return;
+    const output = exitOutput(id, error, boot.core.clock.nowMs());
     setService(boot, id, "Waiting", exit, { output });
     if (await waitUpTo(boot, restartMs, isOver)) return;
   }

@@ -13,6 +13,7 @@ import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
 import type { EtcdApplicant } from "./cluster.ts";
 import { sectionOf } from "../kubernetes/components.ts";
 import { flagError } from "../kubernetes/flags.ts";
+import { startOutput } from "../logs/process_output.ts";
 import { countCall } from "../machine_core.ts";
 import { admits } from "../network/firewall.ts";
 import { publishEtcdMember } from "../network/network.ts";
@@ -96,7 +97,8 @@ async function superviseMember(boot: Boot, cluster: ClusterWorld, id: bigint): P
   const startedMs = boot.core.clock.nowMs();
   const hasStopped = (): boolean => !etcd.isRunning(id);
   const stopsWithin = (ms: number) => waitUpTo(boot, ms, hasStopped, [changed]);
-  setService(boot, "etcd", "Running", startedMessage("etcd"), { health: "unknown" });
+  const output = startOutput("etcd", etcdVersionOf(boot), startedMs);
+  setService(boot, "etcd", "Running", startedMessage("etcd"), { health: "unknown", output });
   if (await stopsWithin(scaled(boot, REAL_MS.etcdFirstHealthCheck))) return;
   while (!hasStopped()) {
     const isHealthy = etcd.hasQuorum();

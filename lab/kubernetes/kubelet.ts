@@ -6,7 +6,8 @@ import type { Boot } from "../boot/boot.ts";
 import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
 import { setService } from "../boot/status.ts";
 import { pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
-import { isImageMissing, startErrorOf } from "./components.ts";
+import { startOutput } from "../logs/process_output.ts";
+import { isImageMissing, startErrorOf, versionOf } from "./components.ts";
 import type { KubeletSpec } from "./runtime.ts";
 
 const ID = "kubelet";
@@ -49,7 +50,8 @@ async function runProcess(boot: Boot, spec: KubeletSpec, mustStop: () => boolean
   const error = startErrorOf(boot, ID, spec);
   if (error !== undefined) return await crashLoop(boot, ID, error, mustStop);
   boot.kubernetes.kubelet = { spec, startedMs: core.clock.nowMs() };
-  setService(boot, ID, "Running", startedMessage(ID), { health: "unknown" });
+  const output = startOutput(ID, versionOf(spec.image), core.clock.nowMs());
+  setService(boot, ID, "Running", startedMessage(ID), { health: "unknown", output });
   if (await waitUpTo(boot, scaled(boot, REAL_MS.kubeletFirstHealthCheck), mustStop)) return;
   setService(boot, ID, "Running", "Health check successful");
   await core.changed.until(mustStop, signal);

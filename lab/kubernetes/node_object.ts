@@ -109,7 +109,8 @@ export function renderStaticPods({ spec, isUnknown }: NodeRecord) {
 /** The status of a static pod, as the kubelet reports it. */
 export function renderPodStatus(pod: StaticPod): JsonObject {
   const { name, image, waiting, isReady, restarts, createdMs, startedMs = createdMs } = pod;
-  const exited = { terminated: { exitCode: 1, reason: "Error" } };
+  const containerID = `containerd://${containerIdOf(pod)}`;
+  const exited = { terminated: { exitCode: 1, reason: "Error", containerID } };
   return {
     phase: isPending(pod) ? "Pending" : "Running",
     startTime: timestamp(createdMs),
@@ -126,6 +127,11 @@ export function renderPodStatus(pod: StaticPod): JsonObject {
       lastState: restarts > 0 || waiting === "CrashLoopBackOff" ? exited : {},
     }],
   };
+}
+
+/** The ID of a pod's container. It stays the same through restarts, unlike a real one. */
+export function containerIdOf({ uid }: StaticPod): string {
+  return uid.replaceAll("-", "").repeat(2);
 }
 
 /** Whether the container of a pod has never started. */

@@ -93,8 +93,10 @@ async function startContainer(
       return show({ ...running, isReady: true, isServing: true });
     }
     if (await waitUpTo(boot, scaled(boot, REAL_MS.crash), isReplaced)) return;
+    // The kubelet backs off only from the second exit.
+    if (restarts === 0) continue;
     show({ restarts, waiting: "CrashLoopBackOff" });
-    if (await backOff(restarts)) return;
+    if (await backOff(restarts - 1)) return;
   }
 }
 

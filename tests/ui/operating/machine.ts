@@ -43,7 +43,7 @@ export const MACHINE_STEPS: Steps = {
     await confirmPreview(page, "Restart");
     await assertAccessible(page);
     await rowWith(page, "kubelet").getByRole("link", { name: "Log" }).click();
-    await see(page.getByRole("log"), "service[kubelet](Finished)");
+    await see(page.getByRole("log"), /Kubelet version[^]*Kubelet version/);
     await assertAccessible(page);
     await openTab(page, "Timeline");
     await see(page, "running, ready");
