@@ -64,8 +64,7 @@ Deno.test("a site with 200 lost machines is one message, and so is its return", 
   };
   await setSite(true);
   await setSite(false);
-  const counts =
-    "3 Kubernetes APIs are unavailable; 200 machines are lost; 3 clusters are not ready";
+  const counts = "3 Kubernetes APIs are unavailable (and 7 more events)";
   deepEqual(await site.titlesAfter(30 * MINUTE), [`[critical] ${counts}`]);
   await setSite(true);
   deepEqual(await site.titlesAfter(10 * MINUTE), [`[resolved] ${counts}`]);
@@ -128,7 +127,7 @@ Deno.test("targets receive events by cluster label and severity", async () => {
   deepEqual((await site.titlesAfter(3 * MINUTE)).sort(), [
     "others: [warning] a machine is lost",
     "pager: [critical] cluster a: the Kubernetes API is unavailable",
-    "prod: [critical] cluster a: the Kubernetes API is unavailable; the cluster is not ready",
+    "prod: [critical] cluster a: the Kubernetes API is unavailable (and 1 more event)",
   ]);
   deepEqual(site.received.find(({ target }) => target === "prod")?.message.alerts[0]?.labels, {
     env: "prod",
@@ -136,7 +135,7 @@ Deno.test("targets receive events by cluster label and severity", async () => {
   // A problem that moves to another target is resolved for both when it ends.
   await site.cluster("a", { labels: { env: "dev" }, ready: false, hasApi: false });
   deepEqual(await site.titlesAfter(5 * MINUTE), [
-    "others: [critical] cluster a: the Kubernetes API is unavailable; the cluster is not ready",
+    "others: [critical] cluster a: the Kubernetes API is unavailable (and 1 more event)",
   ]);
   await site.cluster("a", { labels: { env: "dev" } });
   const resolved = (await site.titlesAfter(3 * MINUTE)).map((title) => title.split(" cluster")[0]);

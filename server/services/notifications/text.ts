@@ -18,23 +18,19 @@ export function severityOf(alerts: readonly Alert[]): string {
     "";
 }
 
-/** One line with the counts of all events. It contains no text that a machine chose. */
+/** One line that names the most urgent event and counts the others. No machine chose its text. */
 export function titleOf(alerts: readonly Alert[]): string {
   const open = alerts.filter(({ status }) => status !== "resolved");
-  const resolved = alerts.filter(({ status }) => status === "resolved");
   const [cluster, ...others] = new Set(alerts.map(({ cluster }) => cluster));
   const place = cluster && others.length === 0 ? `cluster ${cluster}: ` : "";
-  const text = open.length === 0
-    ? `[resolved] ${place}${countsOf(resolved)}`
-    : `[${severityOf(open)}] ${place}${countsOf(open)}`;
-  const rest = open.length > 0 && resolved.length > 0 ? `; resolved: ${countsOf(resolved)}` : "";
-  return plainLine(text + rest, MAX_TITLE_LENGTH);
-}
-
-function countsOf(alerts: readonly Alert[]): string {
-  return [...Map.groupBy(alerts, ({ event }) => event)].map(([event, some]) =>
-    summaryOf({ event, count: some.reduce((sum, { count }) => sum + count, 0) })
-  ).join("; ");
+  const shown = open.length > 0 ? open : alerts;
+  const { event = "" } = shown.toSorted((a, b) => urgencyOf(b.event) - urgencyOf(a.event))[0] ?? {};
+  const named = shown.filter((alert) => alert.event === event);
+  const summary = summaryOf({ event, count: named.reduce((sum, { count }) => sum + count, 0) });
+  const more = alerts.length - named.length;
+  const rest = more === 0 ? "" : ` (and ${more} more ${more === 1 ? "event" : "events"})`;
+  const tag = open.length > 0 ? severityOf(open) : "resolved";
+  return plainLine(`[${tag}] ${place}${summary}${rest}`, MAX_TITLE_LENGTH);
 }
 
 /** The summary of one alert, with its cluster. */
