@@ -184,7 +184,9 @@ export class Authorizer {
 
   /** The principal of an admitted caller. Throws for a method that needs no authentication. */
   principalOf(caller: Caller): Principal {
-    const principal = this.mode === "accounts" ? this.#principals.get(caller) : ANONYMOUS;
+    // Without accounts, only the server's own callers have a principal.
+    const principal = this.#principals.get(caller) ??
+      (this.mode === "accounts" ? undefined : ANONYMOUS);
     if (principal === undefined) throw notAuthenticated("the call is not signed");
     return principal;
   }
