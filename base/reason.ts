@@ -30,6 +30,8 @@ export interface Reason {
   readonly severity: Severity;
   /** Starts in lower case and has no full stop, so that it can be part of another message. */
   readonly message: string;
+  /** When the condition began, if that is stored. Otherwise a wait counts from its first report. */
+  readonly sinceMs?: number;
 }
 
 /** The documentation of a code, in full sentences. */

@@ -14,7 +14,7 @@ import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
 import type { OpenDedicatedSession } from "../talos/dedicated_session.ts";
-import type { ChangePort } from "./changes/port.ts";
+import type { ChangePort, HistoryPort } from "./changes/port.ts";
 import type { SchematicPort } from "./config/image/schematic_change.ts";
 import { etcdBackupController } from "./backup/etcd_backup.ts";
 import { etcdBackupEncryptionController } from "./backup/etcd_backup_encryption.ts";
@@ -28,6 +28,8 @@ import {
 } from "./backup/server_backup_status.ts";
 import type { Retention } from "./backup/retention.ts";
 import type { BackupPorts } from "./backup/backup_target.ts";
+import { autoRevertStatusController } from "./incident/auto_revert_status.ts";
+import { healthGateFailureController } from "./incident/health_gate_failure.ts";
 import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
 import type { KubernetesAdapters } from "./kubernetes/adapters.ts";
 import { affiliatesController } from "./kubernetes/discovery/affiliates.ts";
@@ -157,7 +159,10 @@ export interface Adapters
   readonly schematics: SchematicPort;
   readonly providers: ProviderPort;
   readonly lastLogLines: UpgradePorts["lastLogLines"];
+  /** Removes the server's tokens from a line of a machine's log. */
+  readonly redactLogLine: (machine: string, line: string) => string;
   readonly changes: ChangePort;
+  readonly history: HistoryPort;
   readonly notifications: NotificationPorts;
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
@@ -273,6 +278,8 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     clusterDisruptionsController(adapters),
     machineDisruptionController(adapters),
     configVerificationController(adapters),
+    healthGateFailureController(adapters),
+    autoRevertStatusController(adapters),
     clusterCanariesController(adapters),
   ];
 }

@@ -35,6 +35,8 @@ export interface Wait {
 export interface Destroy {
   readonly kind: "destroy";
   readonly reason: string;
+  /** Requeues a running primary after this many milliseconds, even if no input changes. */
+  readonly retryAfterMs?: number;
 }
 
 interface WriteOptions<A> {

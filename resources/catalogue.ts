@@ -51,6 +51,7 @@ import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
 import { RISK_TYPES } from "./risk/catalogue.ts";
 import { ClusterCanaries, ConfigVerification } from "./config/config_verification.ts";
+import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
@@ -242,6 +243,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSetSlots,
   ConfigVerification,
   ClusterCanaries,
+  HealthGateFailure,
+  AutoRevertStatus,
   ClusterMaintenance,
   ClusterTemplateRecord,
   ClusterRepairStatus,

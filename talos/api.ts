@@ -24,6 +24,7 @@ import {
 } from "../proto/gen/talos/resource/network_pb.ts";
 import { type MachineComponents, readComponents, readService } from "./components.ts";
 import { type Installation, type InstallResult, installSystem } from "./install.ts";
+import { type LogCalls, logCalls } from "./logs.ts";
 import { readSchematicId } from "./schematic.ts";
 import { type ProbeCalls, probeCalls } from "./probes.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
@@ -73,7 +74,7 @@ export interface LinksReply {
 }
 
 /** Calls on machines. */
-export interface TalosApi extends UpgradeCalls, ProbeCalls {
+export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
@@ -339,6 +340,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     },
     ...upgradeCalls(sessions),
     ...probeCalls(sessions),
+    ...logCalls(sessions),
     readSchematicId: (target, options) =>
       readSchematicId(sessions.open(target).state, withTimeout(options)),
     readVolumes: (target, options) =>

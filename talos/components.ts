@@ -50,7 +50,18 @@ export interface StaticPod {
   /** False while the pod definition is older than the component's configuration. */
   readonly isRendered: boolean;
   /** The kubelet's report in this boot, up to 15 seconds old. Absent before the first report. */
-  readonly status: { readonly isReady: boolean; readonly reason: string } | undefined;
+  readonly status: PodStatus | undefined;
+}
+
+/** The status of a static pod's container. */
+export interface PodStatus {
+  readonly isReady: boolean;
+  /** Why the container does not run. */
+  readonly reason: string;
+  /** The count continues after a reboot, and starts again with a new pod. */
+  readonly restarts?: number;
+  /** The ID of the container that exited last; empty if none has. */
+  readonly exitedContainer?: string;
 }
 
 /** The Kubernetes components of one machine. */
@@ -227,12 +238,17 @@ function staticPodOf(
   };
 }
 
-function podStatusOf(status: unknown): StaticPod["status"] {
+function podStatusOf(status: unknown): PodStatus {
   const ready = Object.values(valueAt(status, "conditions") ?? {})
     .find((condition) => valueAt(condition, "type") === "Ready");
+  const container = valueAt(status, "containerStatuses", "0");
+  const exited = valueAt(container, "state", "terminated") ??
+    valueAt(container, "lastState", "terminated");
   return {
     isReady: valueAt(ready, "status") === "True",
-    reason: textOf(valueAt(status, "containerStatuses", "0", "state", "waiting", "reason")),
+    reason: textOf(valueAt(container, "state", "waiting", "reason")),
+    restarts: Number(valueAt(container, "restartCount")) || 0,
+    exitedContainer: textOf(valueAt(exited, "containerID")).replace(/^\w+:\/\//, ""),
   };
 }
 

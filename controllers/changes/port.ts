@@ -10,17 +10,21 @@
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StoredAccount } from "../../proto/gen/batuta/account_pb.ts";
 import type { ApplyChangesReply, ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
+import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 
 /** The most changes in one change set. */
 export const MAX_CHANGES = 10_000;
 
+/** The author of the writes of the account "server". No user has it, because it is no email address. */
+export const SERVER_IDENTITY = "server";
+
 /** On whose behalf a controller acts. */
 export interface Actor {
   /**
    * The `runAs` of the reconciled resource. "server" is an Operator of all clusters, and only for
-   * a write to the very resource that asks for that write.
+   * a write to the very resource that asks for that write, or to a patch of the cluster that does.
    */
   readonly account: StoredAccount | undefined | "server";
   /** Names the work in the audit log. */
@@ -28,6 +32,12 @@ export interface Actor {
   readonly signal: AbortSignal;
   /** Runs right before each write, and throws to prevent it. */
   readonly precondition?: () => void;
+}
+
+/** Reads the change history. */
+export interface HistoryPort {
+  /** Newest first, with the changes that are not saved yet. Empty if auditing is disabled. */
+  list(): readonly PastChange[];
 }
 
 /** Every method with an actor throws `permissionDenied` if the account no longer exists. */

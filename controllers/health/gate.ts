@@ -19,7 +19,7 @@ import { stabilizationMsOf } from "../../resources/maintenance/timings.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
-import { evaluate, type Finding, type Observation, regressions } from "./checks.ts";
+import { evaluate, type Evidence, type Finding, type Observation, regressions } from "./checks.ts";
 import { collectEvidence, type EvidencePorts } from "./evidence.ts";
 import { advance, type Progress, type Verdict } from "./stabilization.ts";
 
@@ -187,12 +187,15 @@ function prune(entries: Map<string, { readonly observedMs: number }>, nowMs: num
   }
 }
 
-async function observe(
+/** Observes a machine once, without recording anything. */
+export async function observe(
   ports: HealthPorts,
   id: string,
   reader: HealthReader,
   signal: AbortSignal,
-): Promise<{ observation: Observation; boot: string; stabilizationMs: number }> {
+): Promise<
+  { evidence: Evidence; observation: Observation; boot: string; stabilizationMs: number }
+> {
   const { labels = {} } = (await reader.find(ClusterMachine, id))?.metadata ?? {};
   const facts = await readInputs(INPUTS, { metadata: { id, labels } }, reader);
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
@@ -203,6 +206,7 @@ async function observe(
     cluster: await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader),
   }, signal);
   return {
+    evidence,
     observation: evaluate(evidence),
     boot: facts.target?.boot ?? "",
     stabilizationMs: stabilizationMsOf(facts.maintenance?.spec, isControlPlane),

@@ -246,7 +246,7 @@ export class ControllerRun {
       ...fieldsOf(reason),
       blockers,
       attempts: 0,
-      sinceMs: clock.nowMs(),
+      sinceMs: reason.sinceMs ?? clock.nowMs(),
     });
   }
 

@@ -113,7 +113,8 @@ class Run {
       case "destroy": {
         const result = await this.#release(raw, primary);
         if (result.waiting !== undefined || raw.metadata.phase !== "running") return result;
-        return { declined: plan.reason };
+        const { reason: declined, retryAfterMs } = plan;
+        return retryAfterMs === undefined ? { declined } : { declined, retryAfterMs };
       }
       case "write":
         await this.#hold(controller.keepsPrimary && !isJoining ? [...inputs, raw] : inputs);

@@ -35,6 +35,11 @@ function duration(fallback: string, syntax: string, maxDays = Infinity) {
   return { fallback, read, syntax: [syntax, isValid] } as const;
 }
 
+function msUpToDay(text?: string): number | undefined {
+  const seconds = text ? parseDuration(text) ?? -1 : -1;
+  return seconds >= 0 && seconds <= 86_400 ? seconds * 1000 : undefined;
+}
+
 function listOf(text = ""): readonly string[] {
   return text.match(/[^\s,]+/g) ?? [];
 }
@@ -152,6 +157,16 @@ export const SETTINGS = {
   upgradeAttempt: {
     key: "batuta.altlinux.org/upgrade-attempt",
     description: "set a new value to retry failed upgrades.",
+  },
+  autoRevertMs: {
+    key: "batuta.altlinux.org/auto-revert",
+    description:
+      "reverts a config patch after it has broken a machine for this long, such as `1m`.",
+    syntax: [
+      "a duration of at most a day, such as 1m; remove the annotation to turn it off",
+      (text) => msUpToDay(text) !== undefined,
+    ],
+    read: msUpToDay,
   },
   maxUnavailable: {
     key: "batuta.altlinux.org/max-unavailable",

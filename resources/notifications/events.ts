@@ -59,6 +59,7 @@ export const EVENTS = {
   ServerBackupOverdue: event("problem", "critical", "a backup of the server is overdue", "backups of the server are overdue"),
   CredentialExpiring: event("problem", "warning", "a certificate or key is expiring", "certificates or keys are expiring"),
   GitDrift: event("occurrence", "warning", "drift from a git source was corrected", "git sources corrected drift"),
+  PatchReverted: event("occurrence", "warning", "a config patch was reverted automatically", "config patches were reverted automatically"),
   UpgradeAborted: event("notice", "warning", "an upgrade did not reach its target", "upgrades did not reach their target"),
   MachineJoined: event("occurrence", "info", "a machine joined", "machines joined"),
   UpgradeStarted: event("notice", "info", "an upgrade started", "upgrades started"),

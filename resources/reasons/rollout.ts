@@ -83,12 +83,12 @@ export const RolloutReason = defineReasons({
   },
   HealthGateFailed: {
     severity: "actionRequired",
-    message: (change: string, finding: string, isLockable: boolean) =>
-      `the machine fails the health gate after ${change}: ${finding}; fix or revert the change, ` +
-      `or ${isLockable ? "lock or " : ""}remove the machine to continue without it`,
-    description: "A machine has not become healthy after a change, so the rollout has stopped.",
-    nextStep:
-      "Fix or revert the change. The machine receives the new configuration first, before the other machines.",
+    message: (change: string, finding: string, summary = "the machine fails the health gate") =>
+      `${summary} after ${change}${finding && `: ${finding}`}`,
+    description: "After a change, a component keeps exiting, a probe keeps failing, or the " +
+      "machine has not become healthy in time. The rollout has stopped.",
+    nextStep: "Fix or revert the change; this machine gets the correction first. To continue " +
+      "without the machine, remove it, or lock it if it is a worker.",
     command: "batuta ctl machine logs <machine>",
   },
   WaitingForHealthBaseline: {

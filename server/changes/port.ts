@@ -4,7 +4,7 @@
 
 import { ANONYMOUS, type Principal } from "../../access/permissions/principal.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Actor, ChangePort } from "../../controllers/changes/port.ts";
+import { type Actor, type ChangePort, SERVER_IDENTITY } from "../../controllers/changes/port.ts";
 import { Code, errorCodeOfStatus } from "../../rpc/grpc/status.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import type { Authorizer } from "../api/authorizer.ts";
@@ -12,8 +12,7 @@ import { principalOfStored } from "../api/run_as.ts";
 import type { Requester } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
 
-/** No account can have this identity, which is no email address. */
-const SERVER: Principal = { ...ANONYMOUS, identity: "server", role: "Operator" };
+const SERVER: Principal = { ...ANONYMOUS, identity: SERVER_IDENTITY, role: "Operator" };
 
 /** Creates the port. */
 export function createChangePort(authorizer: Authorizer, changeSets: ChangeSets): ChangePort {

@@ -7,11 +7,12 @@ import { createBalancers } from "../../balancer/balancer.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import { createNodePort } from "../../controllers/allocation/node_port.ts";
-import { controllerCatalogue } from "../../controllers/catalogue.ts";
+import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
 import { selectionOf } from "../../cosi/typed.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
+import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
 import { configSources, type WritePath } from "./change_sets.ts";
@@ -98,13 +99,29 @@ function startKubernetesReleases(context: Context, state: WatchedState["state"])
   startReconcilers(context, state, ...reconcilers);
 }
 
+/** Logs are read without the tokens that the server knows. */
+function logPorts(
+  state: WatchedState["state"],
+  logs: MachineChannel["logs"],
+): Pick<Adapters, "lastLogLines" | "redactLogLine"> {
+  return {
+    lastLogLines: (machine, isOfBootBefore, signal) =>
+      readLastLines(logs, machine, {
+        isOfBootBefore,
+        secrets: knownTokens(state, machine),
+        signal,
+      }),
+    redactLogLine: (machine, line) => redactLogLine(line, knownTokens(state, machine)),
+  };
+}
+
 /** Starts all controllers, and the final deletion of the resources that users have torn down. */
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
   { tunnel, talos, talosCache, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
-  { gitSources, changes, apiUrl }: WritePath & { readonly apiUrl: string },
+  { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
@@ -128,13 +145,9 @@ export function startControllers(
     },
     ...configSources(context),
     schematics: context.offlineFactory ?? startFactory(context, state),
-    lastLogLines: (machine, isOfBootBefore, signal) =>
-      readLastLines(logs, machine, {
-        isOfBootBefore,
-        secrets: knownTokens(state, machine),
-        signal,
-      }),
+    ...logPorts(state, logs),
     changes,
+    history: book ?? { list: () => [] },
     notifications: notificationPorts(context, state, apiUrl),
     teardown: createTeardownPort(state),
     gitSources,

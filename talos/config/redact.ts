@@ -7,12 +7,13 @@
  */
 
 import { redactArgument } from "../../base/redact.ts";
+import { mapStrings } from "../../lang/secret_references.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
 import { encodeQuery } from "./join_config.ts";
 import { REDACTED_VALUE } from "./schema/scalars.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
-import { withoutSecrets } from "./secret_values.ts";
+import { insertedSecretsOf, withoutSecrets } from "./secret_values.ts";
 
 /**
  * Paths of secrets by kind; `*` stands for every item of a list or mapping. A value that is absent
@@ -69,6 +70,18 @@ export function isSecretPath(kind: string, path: readonly string[]): boolean {
  */
 export function redactConfig(text: string): string {
   return encodeConfig(redactModel(withoutSecrets(loadConfig(text), text)));
+}
+
+/** The values that {@linkcode redactConfig} hides. */
+export function secretsOfConfig(text: string): string[] {
+  const stringsOf = (model: ConfigModel): Set<string> => {
+    const found = new Set<string>();
+    for (const { value } of model) mapStrings(value, (each) => (found.add(each), each));
+    return found;
+  };
+  const model = loadConfig(text);
+  const hidden = stringsOf(model).difference(stringsOf(redactModel(model)));
+  return [...hidden, ...insertedSecretsOf(text)];
 }
 
 /** Redacts a loaded configuration; the given one is not changed. */

@@ -158,8 +158,8 @@ export function withoutSecrets(model: ConfigModel, config: string): ConfigModel 
   });
 }
 
-/** Removes the secrets of a configuration from a machine's message about it. */
-export function hideSecretsOf(config: string, message: string): string {
+/** The values of the write-only secrets in a configuration. */
+export function insertedSecretsOf(config: string): string[] {
   const places = placesOf(config);
   const values: string[] = [];
   mapModel(loadConfig(config), (text, path) => {
@@ -168,6 +168,11 @@ export function hideSecretsOf(config: string, message: string): string {
     }
     return text;
   });
+  return values;
+}
+
+/** Removes the secrets of a configuration from a machine's message about it. */
+export function hideSecretsOf(config: string, message: string): string {
   // A diff in the message also has the previous values, and splits long values.
-  return maskValues(message.replace(/\s*\bdiff:[^]*/i, ""), values);
+  return maskValues(message.replace(/\s*\bdiff:[^]*/i, ""), insertedSecretsOf(config));
 }

@@ -6,7 +6,6 @@
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import {
   derived,
@@ -34,6 +33,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
@@ -43,7 +43,6 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
-import type { ConfigDocument } from "../../../talos/config/documents.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { leaveCluster, type RemovalPorts } from "../../removal/leave_cluster.ts";
 import { gatherRemovalFacts, REMOVAL_INPUTS } from "../../removal/removal_facts.ts";
@@ -58,7 +57,7 @@ import { BOOT, TARGET } from "../../talos/target.ts";
 import { isSlotOutdated, planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "../config_facts.ts";
-import { documentsOf } from "./config_text.ts";
+import { isSameConfig } from "./config_text.ts";
 import { DISK_SELECTION_INPUTS } from "../install/install_disk_selection.ts";
 import {
   createInstallCheck,
@@ -124,6 +123,7 @@ const INPUTS = {
   live: LIVE_STATUS,
   summary: quiet(one(ClusterMachineStatus)),
   health: HEALTH_SOURCES,
+  failure: one(HealthGateFailure),
   etcdLoss: ETCD_LOSS_SOURCES,
   etcdJoin: ETCD_JOIN_SOURCES,
   quorum: QUORUM_SOURCES,
@@ -388,13 +388,4 @@ async function apply(
     [previous.redactedCurrentMachineConfig, present ?? wanted]
       .some((before) => needsReboot(before, wanted, facts));
   if (reboots) await talos.reboot(target, { signal, isPowerCycle: facts.isPowerCycle === true });
-}
-
-/** Compares parsed documents, because Talos may format a configuration differently. */
-function isSameConfig(left: string, right: string): boolean {
-  if (left === right) return true;
-  const [present, wanted] = [documentsOf(left), documentsOf(right)];
-  const values = (documents: readonly ConfigDocument[]) => documents.map(({ value }) => value);
-  return present !== undefined && wanted !== undefined &&
-    isDeepStrictEqual(values(present), values(wanted));
 }

@@ -2,6 +2,7 @@
 
 /** Parses and redacts machine configurations. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
@@ -32,4 +33,13 @@ export function documentsOf(text: string): readonly ConfigDocument[] | undefined
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
   }
+}
+
+/** Compares parsed documents, because Talos may format a configuration differently. */
+export function isSameConfig(left: string, right: string): boolean {
+  if (left === right) return true;
+  const [present, wanted] = [documentsOf(left), documentsOf(right)];
+  const values = (documents: readonly ConfigDocument[]) => documents.map(({ value }) => value);
+  return present !== undefined && wanted !== undefined &&
+    isDeepStrictEqual(values(present), values(wanted));
 }

@@ -48,12 +48,20 @@ export function findLastChange(
   return { time: new Date(instantMs(time)).toISOString(), diff };
 }
 
-/** Names the last change by its time, documents and keys. Values stay out of messages. */
+/**
+ * Names the last change by its time, documents and keys. Values stay out of messages.
+ *
+ * @param earlierMs Names the change of this time instead, if further changes have followed it.
+ */
 export function describeLastChange(
   status: Resource<typeof ClusterMachineConfigStatus> | undefined,
+  earlierMs = Infinity,
 ): string {
-  const change = status && findLastChange(status);
-  if (change === undefined) return "its last configuration change";
+  const last = status && findLastChange(status);
+  if (last === undefined) return "its last configuration change";
+  const change = earlierMs < Date.parse(last.time)
+    ? { time: new Date(earlierMs).toISOString(), diff: "" }
+    : last;
   const find = (pattern: RegExp) => [...change.diff.matchAll(pattern)].map(([, name]) => name);
   const keys = new Set([
     ...find(/^[+-]kind: (\w{1,64})$/gm),

@@ -10,10 +10,12 @@
  */
 
 import type { Reason } from "../../../base/reason.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isBooted } from "../../health/checks.ts";
 import { HEALTH_POLL_MS } from "../../health/gate.ts";
@@ -32,6 +34,8 @@ export interface ReturnFacts {
   readonly slotState: SlotState;
   /** The result of the health gate; absent if the gate was not run. */
   readonly verdict?: Verdict | undefined;
+  /** What the machine's last failure was. It changes the reason, and never releases the slot. */
+  readonly failure?: Resource<typeof HealthGateFailure> | undefined;
   /** The machine is not ready, and its Talos upgrade or rollback waits for a rollout slot. */
   readonly awaitsUpgrade?: boolean;
   /** Since when this server has not reached the machine; only read while it is unreachable. */
@@ -54,7 +58,7 @@ const REBOOT_MS = 120_000;
 /** After this time the rollout skips a locked machine, in ms. */
 const SKIPPED_MS = 120_000;
 /** After this time a machine that did not reboot has failed the health gate, in ms. */
-const FAILED_MS = 5 * 60_000;
+export const FAILED_MS = 5 * 60_000;
 /** After this time a machine that rebooted or is unreachable has failed the health gate, in ms. */
 export const LOST_MS = 15 * 60_000;
 /** The polling interval for a machine that is unreachable or has failed, in ms. */
@@ -74,39 +78,60 @@ export function wasSkippedByRollout(
     isTalosReady(live);
 }
 
+/** The status was last written when the configuration was applied. */
+function msSinceChange({ metadata: { updated } }: Status, nowMs: number): number {
+  return updated === undefined ? 0 : nowMs - Number(updated.seconds) * 1000;
+}
+
+/** Whether a changed machine has used up its time to pass the health gate. */
+export function isGateOverdue(
+  status: Status,
+  { live, nowMs }: Pick<ReturnFacts, "live" | "nowMs">,
+): boolean {
+  const { gate, preRebootBootId } = status.spec;
+  const limitMs = live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS;
+  return gate === GateState.LOST || msSinceChange(status, nowMs) > limitMs;
+}
+
 /** Returns the slot once the machine has passed the health gate, or has nothing to apply. */
 export function planReturn(status: Status, facts: ReturnFacts): Return {
-  const { metadata, spec: { preRebootBootId, gate, returnedSlot } } = status;
+  const { preRebootBootId, gate, returnedSlot } = status.spec;
   const { live, boot, verdict, slotState: { slot } } = facts;
   // Each plan that still wants a slot requests it again.
   const changes = { slotRequest: SlotRequest.NONE, gate: GateState.NONE, preRebootBootId: "" };
   const atRest = { changes: { ...changes, returnedSlot: slot?.number ?? returnedSlot } };
   if (gate === GateState.NONE || wasSkippedByRollout(gate, facts)) return atRest;
-  // The status was last written when the configuration was applied.
-  const elapsedMs = metadata.updated === undefined
-    ? 0
-    : facts.nowMs - Number(metadata.updated.seconds) * 1000;
+  const elapsedMs = msSinceChange(status, facts.nowMs);
   const isRebooting = preRebootBootId === boot && !status.spec.isRebootUnsent &&
     !(isBooted(live) && elapsedMs > REBOOT_MS);
   if (live !== undefined && !isRebooting && verdict?.isPassed) return atRest;
-  const isFailed = gate === GateState.LOST ||
-    elapsedMs > (live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS);
+  const isOverdue = isGateOverdue(status, facts);
   // The Talos version may be the cause, so release the slot for the upgrade. The machine stays in
   // the list of changed machines, which are rechecked.
-  if (isFailed && live !== undefined && facts.awaitsUpgrade) return atRest;
+  if (isOverdue && live !== undefined && facts.awaitsUpgrade) return atRest;
   const finding = live === undefined
     ? "the Talos API is unreachable"
     : isRebooting
     ? "the machine is rebooting"
     : verdict?.reason ?? "the machine has not been checked yet";
-  const change = describeLastChange(status);
   return {
     changes: { ...changes, returnedSlot, preRebootBootId, gate: absenceOf(gate, elapsedMs, facts) },
-    waiting: isFailed
-      ? RolloutReason.HealthGateFailed(change, finding, !facts.slotState.joinsEtcd)
-      : RolloutReason.HealthGatePending(change, finding),
-    retryAfterMs: isFailed || live === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
+    waiting: reasonOf(status, finding, isOverdue, facts),
+    retryAfterMs: isOverdue || live === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
   };
+}
+
+function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: ReturnFacts): Reason {
+  const { HealthGateFailed, HealthGatePending } = RolloutReason;
+  const failure = facts.failure?.spec;
+  if (failure?.configSha256 !== status.spec.clusterMachineConfigSha256) {
+    return (isOverdue ? HealthGateFailed : HealthGatePending)(describeLastChange(status), finding);
+  }
+  const sinceMs = instantMs(failure.since);
+  const change = describeLastChange(status, sinceMs);
+  return failure.evidence === Evidence.TIMEOUT
+    ? { ...HealthGateFailed(change, finding), sinceMs }
+    : { ...HealthGateFailed(change, failure.detail, failure.summary), sinceMs };
 }
 
 /** How the rollout treats a machine that has not passed. */

@@ -5,13 +5,15 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../../base/reason.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
-import { planReturn } from "./return_plan.ts";
+import { planReturn, type ReturnFacts } from "./return_plan.ts";
 
 const TURN: SlotState = {
   slot: create(MachineSlotSchema, { machine: "a", wasWell: true, number: 7n }),
@@ -45,13 +47,14 @@ function returned(
     gate = GateState.PENDING,
     preRebootBootId = "boot-1",
     awaitsUpgrade = false,
+    failure = undefined as ReturnFacts["failure"],
     verdict = live === WELL ? PASSED : FAILING,
   } = {},
 ) {
   const status = fakeResource(
     ClusterMachineConfigStatus,
     "a",
-    { preRebootBootId, gate },
+    { preRebootBootId, gate, clusterMachineConfigSha256: "new" },
   );
   const updated = { seconds: 0n, nanos: 0 };
   const current = { ...status, metadata: { ...status.metadata, updated } };
@@ -61,6 +64,7 @@ function returned(
     slotState,
     verdict,
     awaitsUpgrade,
+    failure,
     silentSinceMs,
     nowMs: afterMs,
   });
@@ -121,10 +125,25 @@ Deno.test("planReturn() lets others go on without a locked machine that never ge
   strictEqual(changes.gate, GateState.SKIPPED);
 });
 
-Deno.test("planReturn() does not advise locking a control plane, which cannot be locked", () => {
-  const slotState = { ...TURN, joinsEtcd: true };
-  match(
-    returned(undefined, { slotState, gate: GateState.LOST }).message,
-    /change, or remove the machine/,
-  );
+Deno.test("planReturn() reports a crash loop at once, from its start, and keeps the slot", () => {
+  const failureOf = (configSha256: string) =>
+    fakeResource(HealthGateFailure, "a", {
+      configSha256,
+      evidence: Evidence.CRASH_LOOP,
+      summary: "kubelet keeps exiting",
+      since: { seconds: 3n },
+    });
+  const { waiting, changes } = returned(UNREADY, {
+    failure: failureOf("new"),
+    awaitsUpgrade: true,
+  });
+  deepStrictEqual(waiting, {
+    code: "HealthGateFailed",
+    severity: "actionRequired",
+    message: "kubelet keeps exiting after its last configuration change",
+    sinceMs: 3_000,
+  });
+  deepStrictEqual([changes.gate, changes.returnedSlot], [GateState.PENDING, undefined]);
+  strictEqual(returned(UNREADY, { failure: failureOf("old") }).waiting?.code, "HealthGatePending");
+  strictEqual(returned(WELL, { failure: failureOf("new") }).changes.returnedSlot, 7n);
 });

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds clusters that are not ready, lack a backup, or can be upgraded. @module */
+/** Finds clusters that are not ready, lack a backup, can be upgraded or had a revert. @module */
 
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../../proto/gen/omni/specs_pb.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
@@ -14,6 +15,7 @@ import {
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { clusterStateOf } from "../../../resources/cluster/cluster_state.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { AutoRevertStatus } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import type { Finding } from "../findings.ts";
 import { type Outage, type Row, type ScanFacts, withNames } from "./machines.ts";
@@ -91,6 +93,20 @@ export function versionFindings({ state }: ScanFacts, { metadata }: ClusterResou
       event: "VersionAvailable",
       group: `${product} ${version}`,
       message: `${product} ${version} is available; the cluster has ${releases?.version}`,
+    }))
+  );
+}
+
+/** The patches that were reverted automatically. */
+export function revertFindings({ state, rows }: ScanFacts): Finding[] {
+  return listResources(state, AutoRevertStatus).flatMap(({ metadata, spec }) =>
+    spec.reverts.filter((each) => each.state === AutoRevert_State.REVERTED).map((each) => ({
+      event: "PatchReverted",
+      cluster: metadata.id,
+      id: each.patch?.id ?? "",
+      name: each.patch?.id ?? "",
+      message: `on ${rows.get(each.machine)?.name || each.machine}, ${each.failure}`,
+      atMs: instantMs(each.time),
     }))
   );
 }

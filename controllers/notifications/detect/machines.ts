@@ -2,6 +2,7 @@
 
 /** Finds machines that are lost, refused, new or in need of action. @module */
 
+import type { Reason } from "../../../base/reason.ts";
 import { instantMs, refOf, writtenMs } from "../../../cosi/resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
@@ -9,6 +10,7 @@ import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batut
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../../proto/gen/talos/machine_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
@@ -20,6 +22,7 @@ import {
 import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Finding } from "../findings.ts";
 
 /** A machine in the server's machine table. */
@@ -85,7 +88,7 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
     }
     const isRefused = isAway && cause?.code === MachineReason.MachineCredentialsMismatch.code;
     if (state === MachineState.NEEDS_YOU && cause !== undefined && !isRefused) {
-      const [group, message] = [cause.code, withNames(facts, cause.message)];
+      const [group, message] = [cause.code, withNames(facts, withLogLine(facts, id, cause))];
       findings.push({ ...subjectOf(facts, id), event: "ActionRequired", group, message });
     }
     if (cluster === "" || !isAway && (flags & MachineFlag.READY) !== 0) continue;
@@ -95,6 +98,16 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
     (isFaulty ? outage.faulty : outage.planned).push(row);
   }
   return { findings, outages };
+}
+
+/** A long message is cut at its end, so the error takes the place of the change's description. */
+function withLogLine({ state }: ScanFacts, id: string, { code, message }: Reason): string {
+  if (code !== RolloutReason.HealthGateFailed.code) return message;
+  const failure = peekResource(state, HealthGateFailure, id)?.spec;
+  if (!failure?.configSha256) return message;
+  const { summary, patches: [patch, another] } = failure;
+  const change = patch && !another ? `a change of config patch "${patch.id}"` : "a change";
+  return errorOf(failure) === "" ? message : `${summary} after ${change}: ${errorOf(failure)}`;
 }
 
 /** Why a machine is disconnected; `undefined` if it is not meant to return. */

@@ -11,7 +11,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { type Finding, keyOf, type Observation } from "../findings.ts";
-import { backupFindings, healthFindings, versionFindings } from "./clusters.ts";
+import { backupFindings, healthFindings, revertFindings, versionFindings } from "./clusters.ts";
 import { checkMachines, joinedMachines, refusedMachines, type ScanFacts } from "./machines.ts";
 import {
   type Expiry,
@@ -60,6 +60,7 @@ export function createScan({ state, fleet, expiries, clock }: ScanOptions): Scan
     const all = [
       ...await checkClusters(facts),
       ...refusedMachines(facts),
+      ...revertFindings(facts),
       ...sourceFindings(facts),
       ...serverBackupFindings(facts),
       ...expiryFindings(known.expiries, nowMs),

@@ -2,6 +2,7 @@
 
 import { deepEqual, equal, match } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
 import { removeResource } from "../../../cosi/typed.ts";
 import {
   StagedCluster_State as ClusterState,
@@ -26,6 +27,10 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
+import {
+  AutoRevertStatus,
+  HealthGateFailure,
+} from "../../../resources/config/health_gate_failure.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import {
   ControllerWait,
@@ -71,7 +76,7 @@ for (const [name, plan] of Object.entries(PLANNED)) {
     await site.cluster("a", { ready: false, hasApi: false });
     deepEqual(await site.titlesAfter(14 * MINUTE), []);
     deepEqual(await site.titlesAfter(5 * MINUTE), [
-      "[critical] cluster a: the Kubernetes API is unavailable; a machine is lost; the cluster is not ready",
+      "[critical] cluster a: the Kubernetes API is unavailable (and 2 more events)",
     ]);
   });
 }
@@ -148,6 +153,34 @@ Deno.test("waits, unhealthy machines and git sources require action", async () =
   equal(site.received.at(-1)?.message.alerts[0]?.group, "MachineUnhealthy");
 });
 
+Deno.test("a crash loop and its automatic revert carry the component's error", async () => {
+  await using site = await start();
+  const [code, severity] = ["HealthGateFailed", "actionRequired"];
+  const wait = { itemId: "m", itemType: Machine.type, code, severity, state: "waiting" };
+  await site.put(ControllerWait, "gate/m", wait, { labels: { [LABEL_ITEM_ID]: "m" } });
+  const [summary, errorLine, patch] = ["kubelet keeps exiting", "unknown flag: --x", { id: "p" }];
+  await site.put(HealthGateFailure, "m", {
+    configSha256: "1",
+    summary,
+    errorLine,
+    patches: [patch],
+  });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: action is required"]);
+  equal(lastDetails(site), `host-m: ${summary} after a change of config patch "p": ${errorLine}`);
+  const time = timestampFromMs(site.clock.nowMs());
+  const revert = { patch, machine: "m", failure: `${summary}: ${errorLine}`, time };
+  await site.put(AutoRevertStatus, "a", {
+    reverts: [AutoRevert_State.SKIPPED, AutoRevert_State.REVERTED].map((state) => ({
+      ...revert,
+      state,
+    })),
+  });
+  deepEqual(await site.titlesAfter(MINUTE), [
+    "[warning] cluster a: a config patch was reverted automatically",
+  ]);
+  equal(lastDetails(site), `p: on host-m, ${summary}: ${errorLine}`);
+});
+
 Deno.test("machines that join together, refusals and drift are each reported once", async () => {
   await using site = new TestSite();
   await site.put(Link, "old", {});
@@ -194,7 +227,7 @@ Deno.test("a backup that fails stays one problem through its retries, and become
     lastBackupTime: timestampFromMs(site.clock.nowMs()),
   });
   deepEqual(await site.titlesAfter(3 * MINUTE), [
-    "[resolved] cluster a: an etcd backup failed; an etcd backup is overdue",
+    "[resolved] cluster a: an etcd backup failed (and 1 more event)",
   ]);
 });
 

@@ -32,6 +32,7 @@ import type { FilteredView } from "../filtered_view.ts";
 import { machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf } from "./findings.ts";
+import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
 import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
@@ -51,7 +52,9 @@ export function createReader(
   const controllers = new Map(
     listResources(state, Controller).map(({ metadata, spec }) => [metadata.id, spec]),
   );
-  return { ...visible, controllers, nowMs, findMachine: machineFinder(state, visible, nowMs) };
+  const findMachine = machineFinder(state, visible, nowMs);
+  const findIncident = (machine: Row) => incidentOf(state, visible, machine);
+  return { ...visible, controllers, nowMs, findMachine, findIncident };
 }
 
 /** Explains resources one after another, without repeating a resource. */

@@ -5,6 +5,7 @@
 import type { Reason } from "../../../base/reason.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
+import type { Incident } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Row } from "../fleet/row.ts";
 
 /** One statement about a resource, with its causes below it. */
@@ -28,6 +29,7 @@ export interface Finding {
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;
+  readonly incident?: Incident | undefined;
   /** The finding is generic, and is omitted if a wait above it in the tree has a reason. */
   readonly isVague?: boolean;
 }

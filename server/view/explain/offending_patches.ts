@@ -3,70 +3,47 @@
 /**
  * Finds the config patches behind a change that fails the health gate.
  *
- * A patch is named if it applies to the machine and contains a setting that the machine's last change
- * added. Callers who may not read patches get no names.
+ * A recorded failure has them from the change history. Otherwise a patch is named if it applies to the
+ * machine and contains a setting that the machine's last change added. Callers who may not read
+ * patches get no names.
  *
  * @module
  */
 
+import { appliesTo, settingsIn, settingsOfDiff } from "../../../controllers/incident/suspects.ts";
 import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CLUSTER_MACHINE,
-  LABEL_DISABLED,
-  LABEL_MACHINE,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 const MAX_NAMED_PATCHES = 3;
-/** Lines that unrelated patches share: the start of a document, and keys whose value follows. */
-const STRUCTURE = /^(?:---|apiVersion:.*|.*:(?: [|>][-+\d]*)?)?$/;
-
-/** The lines that a diff adds, as `key: value` or a list item, without indentation and quotes. */
-function addedSettings(diff: string): string[] {
-  return diff.split("\n").filter((line) => line.startsWith("+"))
-    .map((line) => line.slice(1).replaceAll(/["']/g, "").trim().replace(/^- /, ""))
-    .filter((setting) => !STRUCTURE.test(setting));
-}
-
-/** Whether a patch, in block or flow style, contains a setting. */
-function containsSetting(patch: string, setting: string): boolean {
-  const text = patch.replaceAll(/["']/g, "").replaceAll(/:[ \t]*/g, ":");
-  // The diff shows a secret as asterisks, so only its key can be compared.
-  return text.includes(setting.replaceAll(/:[ \t]*/g, ":").replace(/:\*+$/, ":"));
-}
 
 /** The enabled patches of a machine. The metadata has its UUID, cluster and machine set. */
-export function patchesOf(
-  reader: StateView,
-  { id: machine, labels: own }: Metadata,
-): Resource<typeof ConfigPatch>[] {
+export function patchesOf(reader: StateView, machine: Metadata): Resource<typeof ConfigPatch>[] {
   return [
-    ...listResources(reader, ConfigPatch, { [LABEL_MACHINE]: machine }),
-    ...listResources(reader, ConfigPatch, { [LABEL_CLUSTER]: own[LABEL_CLUSTER] ?? "" }),
-  ].filter(({ metadata: { labels } }) => {
-    const applies = LABEL_CLUSTER_MACHINE in labels
-      ? labels[LABEL_CLUSTER_MACHINE] === machine
-      : [undefined, own[LABEL_MACHINE_SET]].includes(labels[LABEL_MACHINE_SET]);
-    return applies && !(LABEL_DISABLED in labels);
-  });
+    ...listResources(reader, ConfigPatch, { [LABEL_MACHINE]: machine.id }),
+    ...listResources(reader, ConfigPatch, { [LABEL_CLUSTER]: machine.labels[LABEL_CLUSTER] ?? "" }),
+  ].filter(({ metadata }) => appliesTo(machine, metadata.labels));
 }
 
-function patchesBehindLastChange(reader: StateView, machine: string): string[] {
+/** The IDs of the patches that may have broken a machine. */
+export function patchesBehindLastChange(reader: StateView, machine: string): string[] {
+  const failure = peekResource(reader, HealthGateFailure, machine)?.spec;
+  if (failure?.configSha256 && failure.patches.length > 0) {
+    return failure.patches.map(({ id }) => id);
+  }
   const status = peekResource(reader, ClusterMachineConfigStatus, machine);
   if (status === undefined) return [];
-  const settings = addedSettings(status.spec.lastChange?.diff ?? "");
+  const settings = settingsOfDiff(status.spec.lastChange?.diff ?? "", "+");
   if (settings.length === 0) return [];
   return patchesOf(reader, status.metadata)
-    .filter(({ spec }) => settings.some((setting) => containsSetting(spec.data, setting))).map((
-      { metadata },
-    ) => metadata.id);
+    .filter(({ spec }) => settingsIn(spec.data, settings).length > 0)
+    .map(({ metadata }) => metadata.id);
 }
 
 /** The machines whose last change a wait is about; none for waits outside the health gate. */

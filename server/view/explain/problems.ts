@@ -95,7 +95,9 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
       needsPerson: reason.severity === "actionRequired",
       isFault: isFault(reason, nowMs - sinceMs),
       nextStep,
-      command: fillIn(command, first),
+      // The kernel log would lead away from the component's log.
+      command: first.incident?.log.length ? "" : fillIn(command, first),
+      ...first.incident && { incident: first.incident },
       machine: first.machine?.id ?? "",
       machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
       isMissing: first.path[0]?.isMissing === true,

@@ -3,6 +3,7 @@
 /** The text of `batuta ctl explain`. @module */
 
 import { parseSeverity, type Severity } from "../../../base/reason.ts";
+import { sh } from "../../../base/shell.ts";
 import { oneLine } from "../../../base/words.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
@@ -53,10 +54,18 @@ function linesOf(problem: Obstacle, nowMs: number): string[] {
     since > 0 && `for ${age(nowMs - since * 1000)}`,
     attempts > 1 && `${attempts} attempts`,
   ];
+  const { component, error, patches = [], autoRevert } = problem.incident ?? {};
   const isNormal = severity === "progress";
   const fields = [
+    // The error of a probe is part of the reason.
+    ["Log", error && !reason.includes(error) ? `${component}: ${error}` : ""],
     ["Next step", isNormal ? "" : nextStep],
     ["Command", isNormal ? "" : command],
+    ...patches.map(({ id, change, advice }) => [
+      "Revert",
+      advice || sh`batuta ctl revert ${String(change)} # ${id}`,
+    ]),
+    ["Automatic", autoRevert],
     [machine ? "Machine" : "Resource", names.join(", ") + more],
     ["Reason", facts.filter(Boolean).join(", ")],
   ];

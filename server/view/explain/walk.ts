@@ -17,11 +17,13 @@ import type { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, selectionOf } from "../../../cosi/typed.ts";
 import type { ControllerSpec, ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
+import type { Incident } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ResourceReason } from "../../../resources/reasons/resource.ts";
 import {
   ControllerWait,
@@ -30,7 +32,7 @@ import {
 } from "../../../resources/system/controller_wait.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import type { FilteredView } from "../filtered_view.ts";
-import type { FindMachine } from "../fleet/row.ts";
+import type { FindMachine, Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf, findingOfWait } from "./findings.ts";
 import { describeOffendingPatches } from "./offending_patches.ts";
@@ -39,6 +41,7 @@ import { age, describeResource } from "./render.ts";
 /** Reads the state at one time, with one caller's permissions. */
 export interface ExplainReader extends FilteredView {
   readonly findMachine: FindMachine;
+  readonly findIncident: (machine: Row) => Incident | undefined;
   readonly controllers: ReadonlyMap<string, ControllerSpec>;
   readonly nowMs: number;
 }
@@ -244,6 +247,7 @@ export class Walk {
   #explainWait(wait: ControllerWaitSpec, cluster?: string): Explanation {
     const finding = findingOfWait(this.#reader.findMachine, wait);
     const patches = describeOffendingPatches(this.#reader, wait);
+    const machine = wait.code === RolloutReason.HealthGateFailed.code ? finding.machine : undefined;
     return {
       text: this.#describe(wait),
       because: [],
@@ -252,6 +256,7 @@ export class Walk {
         reason: { ...finding.reason, message: finding.reason.message + patches },
         general: finding.general + patches,
         cluster: finding.cluster || cluster,
+        incident: machine && this.#reader.findIncident(machine),
       },
     };
   }

@@ -74,7 +74,7 @@ Deno.test("a ready machine blocks until it has passed the health gate or is lock
   await using site = await start();
   await site.put(ClusterMachineConfigStatus, "m", { spec: { gate: GateState.PENDING } });
   deepStrictEqual(site.blockers(), ["HEALTH_GATE m"]);
-  site.wait(ClusterMachineConfigStatus, RolloutReason.HealthGateFailed("a patch", "no API", true));
+  site.wait(ClusterMachineConfigStatus, RolloutReason.HealthGateFailed("a patch", "no API"));
   deepStrictEqual(site.blockers(), ["HEALTH_GATE m failed"]);
   const locked = { [label.ANNOTATION_MACHINE_LOCKED]: "" };
   await site.put(MachineSetNode, "m", { spec: {}, annotations: locked });

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reverts the config patch that has broken a machine, in clusters that ask for it. @module */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { lookup, many, one, quiet } from "../../cosi/inputs.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { draftOf, hasContent, newMetadata } from "../../cosi/typed.ts";
+import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
+import { AutoRevert_State as State } from "../../proto/gen/batuta/incident_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { AutoRevertStatus, HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import { changeMessageOf } from "../../templates/change_messages.ts";
+import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../changes/port.ts";
+import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
+import { planAutoRevert, type RevertAction } from "./auto_revert_plan.ts";
+
+/** The external dependencies of this controller. */
+export interface RevertPorts {
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly changes: Pick<ChangePort, "apply">;
+  readonly history: HistoryPort;
+}
+
+type Patch = Resource<typeof ConfigPatch>;
+
+export function autoRevertStatusController(ports: RevertPorts): Controller {
+  const startedMs = ports.clock.nowMs();
+  return defineController({
+    name: "incident.AutoRevertStatusController",
+    primary: Cluster,
+    inputs: {
+      current: quiet(one(AutoRevertStatus)),
+      failures: many(HealthGateFailure, LABEL_CLUSTER),
+      maintenance: quiet(one(ClusterMaintenance)),
+      others: lookup(ClusterMachineConfigStatus, MachineSetNode, ConfigPatch),
+    },
+    output: AutoRevertStatus,
+    gather: async ({ metadata }, reader, { inputs: { current, failures, maintenance } }) => {
+      const isNeeded = failures.length > 0 && settingsOf(metadata).autoRevertMs !== undefined;
+      const [query, nowMs] = [{ labels: { [LABEL_CLUSTER]: metadata.id } }, ports.clock.nowMs()];
+      const nodes = isNeeded ? await reader.list(MachineSetNode, query) : [];
+      const pending = current?.spec.reverts.find(({ state }) => state === State.PENDING)?.patch;
+      return {
+        statuses: isNeeded ? await reader.list(ClusterMachineConfigStatus, query) : [],
+        locked: new Set(
+          nodes.flatMap(({ metadata }) => machineLockOf(metadata) ? metadata.id : []),
+        ),
+        isHeld: clusterLockOf(metadata) !== undefined ||
+          findHold(maintenance?.spec, nowMs)?.kind === "pause",
+        patch: pending && await reader.find(ConfigPatch, pending.id),
+        startedMs,
+        nowMs,
+      };
+    },
+    plan: (cluster, facts) => planAutoRevert(cluster, facts),
+    act: async ({ metadata }, action: RevertAction, { facts, signal }) => {
+      const reason = await revert(ports, metadata.id, action, facts.patch, signal);
+      const result = {
+        state: reason === "" ? State.REVERTED : State.SKIPPED,
+        time: timestampFromMs(ports.clock.nowMs()),
+        reason,
+      };
+      const reverts = facts.current?.spec.reverts ?? [];
+      return { reverts: reverts.map((each) => each.state ? each : { ...each, ...result }) };
+    },
+  });
+}
+
+function isAs(patch: Patch | undefined, content: PastChange["before"]): boolean {
+  const stored = patch?.metadata.phase === "running" ? patch : undefined;
+  if (stored === undefined || content === undefined) return stored === content;
+  const { labels, annotations, protoSpec } = content;
+  const past = new RawResource({ ...stored.metadata, labels, annotations }, protoSpec);
+  return hasContent(ConfigPatch, past, draftOf(ConfigPatch, stored.metadata, stored));
+}
+
+/** Restores the patch from the history. Returns why it did not, or an empty text. */
+async function revert(
+  { changes, history }: RevertPorts,
+  cluster: string,
+  { pending: { patch: suspect }, mayWrite }: RevertAction,
+  stored: Patch | undefined,
+  signal: AbortSignal,
+): Promise<string> {
+  const listOwn = () =>
+    history.list().filter(({ type, id }) => type === ConfigPatch.type && id === suspect?.id);
+  const own = listOwn();
+  const [first, last] = [suspect?.firstChange, suspect?.lastChange]
+    .map((wanted) => own.find(({ number }) => number === wanted));
+  if (!first || !last || !first.before && !first.after) return "the history lacks the change";
+  if (last.actor === SERVER_IDENTITY) return "the change is itself an automatic revert";
+  // The server may have stopped after the write, even before the history was saved.
+  const isOwn = own[0] === last || own[0]?.actor === SERVER_IDENTITY;
+  if (isOwn && isAs(stored, first.before)) return "";
+  if (own[0] !== last || !isAs(stored, last.after)) return "the patch was changed again";
+  if (!mayWrite) return "the machine no longer fails";
+  // The setting gives no permission outside its cluster.
+  if ([first.before, last.after].some((each) => each && each.labels[LABEL_CLUSTER] !== cluster)) {
+    return "the patch does not belong to the cluster";
+  }
+  const { labels = {}, annotations = {}, protoSpec = new Uint8Array() } = first.before ?? {};
+  const metadata = {
+    ...stored?.metadata ?? newMetadata(ConfigPatch, last.id),
+    labels,
+    annotations,
+  };
+  const verb = first.before === undefined ? "delete" : stored === undefined ? "create" : "update";
+  const change = changeMessageOf({ verb, resource: { metadata, protoSpec, yamlSpec: "" } });
+  const { plan, failure } = await changes.apply([change], {
+    account: "server",
+    purpose: "automatic revert",
+    signal,
+    // A deletion has no version check.
+    precondition: () => {
+      if (listOwn()[0]?.number === last.number) return;
+      throw new CodedError("conflict", "the patch was changed again");
+    },
+  });
+  return (plan?.preview?.problems[0] ?? failure)?.text ?? "";
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Watches the machines that are in the health gate after a configuration change, and records a
+ * failure with the component's log and the suspect patches. Other machines are not called.
+ *
+ * @module
+ */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { codeOf } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
+import { maskValues } from "../../lang/secret_references.ts";
+import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batuta/incident_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ConfigVerification } from "../../resources/config/config_verification.ts";
+import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import { MachineConfigDiff } from "../../resources/config/machine_config_diff.ts";
+import { LABEL_MACHINE } from "../../resources/labels.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import { secretsOfConfig } from "../../talos/config/redact.ts";
+import type { LogCalls } from "../../talos/logs.ts";
+import type { HistoryPort } from "../changes/port.ts";
+import { HEALTH_SOURCES, type HealthPorts, observe } from "../health/gate.ts";
+import { SLOT_STATE } from "../rollout/slot_state.ts";
+import { LIVE_STATUS } from "../talos/live_status.ts";
+import { BOOT, TARGET } from "../talos/target.ts";
+import { isStaticPod } from "./crash_loops.ts";
+import { advanceWatch, type Diagnosis, isInGate, planFailure, type Watch } from "./failure_plan.ts";
+import { type Excerpt, excerptOf } from "./log_excerpt.ts";
+import { findSuspects } from "./suspects.ts";
+
+/** The external dependencies of this controller. */
+export interface FailurePorts extends HealthPorts {
+  readonly talos: HealthPorts["talos"] & LogCalls & Pick<TalosApi, "readConfiguration">;
+  readonly history: HistoryPort;
+  readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
+  readonly redactLogLine: (machine: string, line: string) => string;
+}
+
+type Status = Resource<typeof ClusterMachineConfigStatus>;
+
+// A machine in the gate is polled, so no input but its status triggers a reconcile.
+const INPUTS = {
+  status: one(ClusterMachineConfigStatus),
+  current: quiet(one(HealthGateFailure)),
+  verification: quiet(one(ConfigVerification)),
+  diffs: quiet(many(MachineConfigDiff, LABEL_MACHINE)),
+  slotState: quiet(SLOT_STATE),
+  live: quiet(LIVE_STATUS),
+  boot: quiet(BOOT),
+  target: quiet(TARGET),
+  health: HEALTH_SOURCES,
+};
+
+type Facts = FactsOf<typeof INPUTS> & { readonly watch: NodeWatch | undefined };
+type NodeWatch = Watch & { readonly key: string; readonly node: string };
+
+export function healthGateFailureController(ports: FailurePorts): Controller {
+  const watches = new Map<string, NodeWatch>();
+  return defineController({
+    name: "incident.HealthGateFailureController",
+    // A finalizer on the status would restart the timeouts that count from its last write.
+    primary: ClusterMachine,
+    inputs: INPUTS,
+    output: HealthGateFailure,
+    gather: async ({ metadata: { id } }, reader, { inputs, signal }) => {
+      const { status, target, live, boot, slotState } = inputs;
+      const tolerated = slotState.slot?.tolerated ?? [];
+      const isPending = status?.spec.applyingSha256 || status?.spec.preRebootBootId === boot;
+      if (!isInGate(status) || isPending || target === undefined) {
+        watches.delete(id);
+        return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
+      }
+      const [{ evidence: { components }, observation: { findings } }, exits] = await Promise.all([
+        observe(ports, id, reader, signal),
+        live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
+      ]);
+      const { staticPods: pods = [], nodename: node = "" } = typeof components === "string"
+        ? {}
+        : components;
+      const [key, nowMs] = [
+        `${boot} ${status.spec.clusterMachineConfigSha256}`,
+        ports.clock.nowMs(),
+      ];
+      const before = watches.get(id)?.key === key ? watches.get(id) : undefined;
+      const next = advanceWatch(before, status, { findings, exits, pods }, { ...inputs, nowMs });
+      watches.set(id, { ...next, key, node });
+      return { tolerated, watch: watches.get(id), nowMs };
+    },
+    plan: (_machine, facts) => planFailure(facts.status, facts),
+    act: async (_machine, diagnosis: Diagnosis, { facts, signal }) => ({
+      ...await orNothing(readExcerpt(ports, diagnosis, facts, signal), signal),
+      ...diagnosis.isNew && facts.status && { patches: suspectsOf(ports, facts.status, facts) },
+    }),
+  });
+}
+
+/** A failure must be reported even if a call to the broken machine fails. */
+function orNothing<T>(call: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return call.catch((error) => {
+    if (signal.aborted || codeOf(error) === undefined) throw error;
+    return undefined;
+  });
+}
+
+/** Nothing is read without the running configuration, whose secrets must be masked. */
+async function readExcerpt(
+  { talos, redactLogLine }: FailurePorts,
+  { component, evidence }: Diagnosis,
+  { target, watch }: Facts,
+  signal: AbortSignal,
+): Promise<Excerpt | undefined> {
+  if (component === "" || target === undefined || watch === undefined) return undefined;
+  const pod = { pod: component, node: watch.node };
+  const { status } = watch.sample.pods.find(({ name }) => name === component) ?? {};
+  const containerId = status?.exitedContainer;
+  // The kubelet may have removed that container since its last report.
+  const lines = isStaticPod(component)
+    ? await orNothing(talos.readLog(target, { ...pod, containerId }, { signal }), signal) ??
+      await talos.readLog(target, pod, { signal })
+    : await talos.readLog(target, { service: component }, { signal });
+  const config = lines.length > 0 ? await talos.readConfiguration(target, { signal }) : undefined;
+  if (config === undefined) return undefined;
+  const secrets = secretsOfConfig(config);
+  return excerptOf(lines, {
+    hasExited: evidence === Evidence.CRASH_LOOP,
+    mask: (line) => redactLogLine(target.machineId, maskValues(line, secrets)),
+  });
+}
+
+/** A machine keeps its slot through further changes, so its last good change is older than the slot. */
+function suspectsOf(
+  { history, patchText }: FailurePorts,
+  { metadata, spec: { lastChange } }: Status,
+  { diffs, slotState, current }: Facts,
+) {
+  if (lastChange === undefined) return current?.spec.patches ?? [];
+  const changedMs = instantMs(lastChange.time);
+  const startMs = Math.min(
+    ...[lastChange.time, slotState.slot?.since, current?.spec.since].flatMap((time) =>
+      time ? instantMs(time) : []
+    ),
+  );
+  const applied = diffs.map(({ metadata: { id }, spec: { diff } }) => (
+    { diff, timeMs: Date.parse(id.slice(metadata.id.length + 1)) }
+  ));
+  const good = applied.findLast(({ timeMs }) => timeMs < startMs);
+  const goodMs = good?.timeMs ?? instantMs(metadata.created);
+  const untested = applied.filter(({ timeMs }) => timeMs > goodMs);
+  return findSuspects({
+    machine: metadata,
+    history: history.list(),
+    goodMs,
+    changedMs,
+    diff: [...untested, lastChange].map(({ diff }) => diff).join("\n"),
+    earlier: current?.spec.patches ?? [],
+    textOf: (bytes) => patchText({ metadata, spec: fromBinary(ConfigPatch.schema, bytes) }),
+  });
+}

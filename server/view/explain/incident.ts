@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Describes a machine that has failed the health gate: its log, and the patches to revert. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { printDuration } from "../../../lang/duration.ts";
+import {
+  AutoRevert_State as State,
+  type HealthGateFailureSpec,
+  HealthGateFailureSpec_Evidence as Evidence,
+} from "../../../proto/gen/batuta/incident_pb.ts";
+import { type Incident, IncidentSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import {
+  AutoRevertStatus,
+  errorOf,
+  HealthGateFailure,
+} from "../../../resources/config/health_gate_failure.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import type { Row } from "../fleet/row.ts";
+import { patchesBehindLastChange } from "./offending_patches.ts";
+
+/**
+ * The incident of a machine. Whoever may read the Machine may read its logs, so the log is taken from
+ * `state`. Everything about patches is taken from `visible`, the state as the caller may read it.
+ */
+export function incidentOf(
+  state: StateView,
+  visible: StateView,
+  { id, name, cluster }: Pick<Row, "id" | "name" | "cluster">,
+): Incident | undefined {
+  const { metadata, spec } = peekResource(state, HealthGateFailure, id) ?? {};
+  if (!spec?.configSha256 || metadata?.labels[LABEL_CLUSTER] !== cluster) return undefined;
+  const readsLogs = visible.peek(refOf(Machine, id)) !== undefined;
+  const readsPatches = visible.peek(refOf(HealthGateFailure, id)) !== undefined;
+  return create(IncidentSchema, {
+    cluster,
+    headline: `${spec.summary} on ${name || id}`,
+    ...readsLogs && { component: spec.component, log: spec.log, error: errorOf(spec) },
+    patches: patchesBehindLastChange(visible, id).map((patch) => {
+      const stored = visible.peek(refOf(ConfigPatch, patch))?.metadata;
+      const suspect = spec.patches.find((each) => each.id === patch);
+      const manager = stored ? managerOf(stored) : suspect?.manager;
+      const advice = manager !== undefined
+        ? `Revert the commit that changed "${patch}": ${manager || "a GitOps tool"} manages it, ` +
+          "and would undo a revert here."
+        : suspect === undefined
+        ? `Edit or delete "${patch}": the history does not have its change.`
+        : "";
+      const change = advice === "" ? suspect?.firstChange ?? 0n : 0n;
+      return { id: patch, change, advice, isDeleted: stored === undefined };
+    }),
+    autoRevert: readsPatches ? describeAutoRevert(visible, cluster, spec) : "",
+  });
+}
+
+function describeAutoRevert(
+  state: StateView,
+  cluster: string,
+  { evidence, patches: [patch] }: HealthGateFailureSpec,
+): string {
+  const delayMs = settingsOf(state.peek(refOf(Cluster, cluster))?.metadata).autoRevertMs;
+  if (delayMs === undefined) return "";
+  const declined = (reason: string) => `No automatic revert: ${reason}.`;
+  if (evidence === Evidence.TIMEOUT) return declined("it needs a crash loop or a failed probe");
+  if (patch === undefined) {
+    return declined("the history has no change of a patch that explains this");
+  }
+  const revert = peekResource(state, AutoRevertStatus, cluster)?.spec.reverts
+    .find((each) => each.patch?.lastChange === patch.lastChange);
+  if (revert?.state === State.SKIPPED) return declined(revert.reason);
+  return revert?.state === State.REVERTED
+    ? "The patch was reverted automatically."
+    : `The patch is reverted automatically when the failure has lasted ${
+      printDuration(delayMs / 1000)
+    }, unless the cluster is paused or locked, or the machine is locked.`;
+}

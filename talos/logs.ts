@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads when a machine's services have exited, and the logs of services and static pods. @module */
+
+import { Buffer } from "node:buffer";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { ContainerDriver } from "../proto/gen/talos/common_pb.ts";
+import type { TalosSessions } from "./session.ts";
+import type { TalosTarget } from "./target.ts";
+
+interface Signalled {
+  readonly signal: AbortSignal;
+}
+
+/** A Talos service, or a static pod of a node. Without an ID, Talos picks any of the pod's containers. */
+export type LogSource =
+  | { readonly service: string }
+  | { readonly pod: string; readonly node: string; readonly containerId?: string | undefined };
+
+/** The calls that show why a component fails. They change nothing. */
+export interface LogCalls {
+  /** By service, when its process has exited and Talos has restarted it, on the machine's clock. */
+  readServiceExits(
+    target: TalosTarget,
+    options: Signalled,
+  ): Promise<ReadonlyMap<string, readonly number[]>>;
+  /** The last lines of a log. They may contain secrets and control characters. */
+  readLog(target: TalosTarget, source: LogSource, options: Signalled): Promise<string[]>;
+}
+
+const CALL_MS = 5_000;
+const TAIL_LINES = 100;
+const MAX_BYTES = 256 << 10;
+
+/** Talos has no service state for an exit, only this text. */
+const EXITED = /going to restart/;
+
+/** Creates the calls over a table of sessions. */
+export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
+  return {
+    readServiceExits: async (target, { signal }) => {
+      const { messages } = await sessions.open(target).machine
+        .serviceList({}, { signal, timeoutMs: CALL_MS });
+      return new Map(
+        messages[0]?.services.map(({ id, events }) => [
+          id,
+          (events?.events ?? []).flatMap(({ msg, ts }) =>
+            ts && EXITED.test(msg) ? timestampMs(ts) : []
+          ),
+        ]),
+      );
+    },
+    readLog: async (target, source, { signal }) => {
+      const request = "service" in source ? { namespace: "system", id: source.service } : {
+        namespace: "k8s.io",
+        driver: ContainerDriver.CRI,
+        id: [`kube-system/${source.pod}-${source.node}`, source.pod, source.containerId]
+          .filter(Boolean).join(":"),
+      };
+      const stream = sessions.open(target).machine
+        .logs({ ...request, tailLines: TAIL_LINES }, { signal, timeoutMs: CALL_MS });
+      const chunks: Uint8Array[] = [];
+      let size = 0;
+      for await (const { bytes } of stream) {
+        chunks.push(bytes);
+        if ((size += bytes.length) > MAX_BYTES) break;
+      }
+      const lines = Buffer.concat(chunks).subarray(0, MAX_BYTES).toString().split("\n");
+      // A line that is cut may end inside a secret, which could then not be recognized.
+      if (size > MAX_BYTES || lines.at(-1) === "") lines.pop();
+      return lines.slice(-TAIL_LINES);
+    },
+  };
+}
