@@ -3,15 +3,26 @@
 /** `batuta ctl machine install` and `upgrade`, for a machine that is in no cluster. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { findResource } from "../../../cosi/typed.ts";
+import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import {
   MaintenanceLifecycleRequest_Operation as Operation,
   ManagementService,
 } from "../../../proto/gen/omni/management_pb.ts";
+import {
+  MaintenanceTask,
+  MaintenanceTaskStatus,
+} from "../../../resources/machine/maintenance_task.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
+import { acrossRestarts, isServerAway, waitFor } from "../live_view.ts";
 import { withMachine } from "./operations.ts";
+
+/** Longer than the time after which the server fails a task, in ms. */
+const TASK_MS = 50 * 60_000;
 
 interface LifecycleOptions extends ConnectOptions, ConfirmOptions {
   readonly talos?: string;
@@ -22,7 +33,7 @@ interface LifecycleOptions extends ConnectOptions, ConfirmOptions {
 /** Installs or upgrades Talos, and prints each step until the machine is back. */
 export async function runMachineLifecycle(word: string, options: LifecycleOptions): Promise<void> {
   const { talos: version = "", disk } = options;
-  await withMachine(word, options, async ({ channel, machine: machineId }) => {
+  await withMachine(word, options, async ({ state, channel, machine: machineId }) => {
     if (disk !== undefined && !options.yes && !willAsk(options)) {
       throw new CodedError(
         "failedPrecondition",
@@ -32,8 +43,45 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
     }
     if (disk !== undefined) confirm({ question: `Overwrite ${disk} of machine ${word}?` }, options);
     const operation = disk === undefined ? Operation.UPGRADE : Operation.INSTALL;
+    const earlier = await readRequest(state, machineId);
     const steps = createClient(ManagementService, channel)
       .maintenanceLifecycle({ machineId, operation, version, disk: disk ?? "" });
-    for await (const { message } of steps) writeOutput(`machine ${word}: ${message}\n`);
+    const say = (message: string) => writeOutput(`machine ${word}: ${message}\n`);
+    try {
+      for await (const { message } of steps) say(message);
+    } catch (error) {
+      if (!isServerAway(error)) throw error;
+      say("waiting for the server, which continues the task");
+      const request = await readRequest(acrossRestarts(state, Date.now() + TASK_MS), machineId);
+      if (request === undefined || request === earlier) throw error;
+      await untilFinished(state, machineId, request);
+      say("the machine runs the new system from its disk");
+    }
   });
+}
+
+async function readStatus(state: State, machineId: string) {
+  return (await findResource(state, MaintenanceTaskStatus, machineId))?.spec;
+}
+
+/** The ID of the machine's latest request. */
+async function readRequest(state: State, machineId: string): Promise<string | undefined> {
+  const task = await findResource(state, MaintenanceTask, machineId);
+  return (task?.spec ?? await readStatus(state, machineId))?.request;
+}
+
+/** Throws unless the task that the request started succeeds. */
+async function untilFinished(state: State, machineId: string, request: string): Promise<void> {
+  const failed = (cause: string) =>
+    new CodedError("failedPrecondition", `Cannot finish the task on "${machineId}": ${cause}`);
+  const isDone = await waitFor(state, Date.now() + TASK_MS, async (watched) => {
+    const spec = await readStatus(watched, machineId);
+    if (spec?.request !== request) {
+      if (await readRequest(watched, machineId) === request) return false;
+      throw failed("the machine was removed, or has a newer request");
+    }
+    if (spec.step === Step.FAILED) throw failed(spec.error);
+    return spec.step === Step.DONE;
+  });
+  if (!isDone) throw failed("the server has not reported a result: check that it runs");
 }
