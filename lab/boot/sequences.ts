@@ -25,7 +25,7 @@ import { readEarlyConfig } from "./early_config.ts";
 import { prepareState, prepareVolumes, unlockState } from "./encryption.ts";
 import { runEtcd } from "../etcd/member.ts";
 import { stableHostname } from "../hardware.ts";
-import { pullInstaller } from "../images/installer_image.ts";
+import { failsAt, pullInstaller } from "../images/installer_image.ts";
 import { kernelCmdline, publishInventory } from "../resources/inventory.ts";
 import { runApiServer } from "../kubernetes/api_server.ts";
 import { runExposer } from "../kubernetes/exposer.ts";
@@ -124,6 +124,11 @@ async function install(boot: Boot): Promise<void> {
   const image = config.facts.installImage ?? `ghcr.io/siderolabs/installer:${boot.version}`;
   const installer = await pullInstaller(boot, image);
   await inPhase(boot, "install", core.pace.installMs);
+  if (failsAt(core, image, "install")) {
+    // The partition table comes first, and the bootloader last.
+    core.disk.partitioned = disk;
+    throw new CodedError("unknown", "mkfs.xfs: pwrite failed: Input/output error");
+  }
   core.disk.installation = { disk, image, ...installer };
   // The installation saves the in-memory META keys to disk.
   for (const [key, value] of boot.meta) core.disk.meta.set(key, value);

@@ -120,6 +120,16 @@ export const UpgradeReason = defineReasons({
       "reboot the machine.",
     command: "batuta ctl machine reboot <machine>",
   },
+  InstallationIncomplete: {
+    severity: "actionRequired",
+    message: (error: string) =>
+      `the installation failed, and may have left a disk that cannot boot: ${error}`,
+    description: "Up to Talos 1.13 a machine installs itself, and only onto a disk without a " +
+      "system. Batuta retries if the machine returns with an empty disk.",
+    nextStep: "Check the install disk. If the machine does not return with an empty disk, reset " +
+      "Talos from the menu of its boot media.",
+    command: "batuta ctl machine logs <machine>",
+  },
   InstallationFailed: {
     severity: "actionRequired",
     message: (error: string) => `the installation failed and is tried again: ${error}`,

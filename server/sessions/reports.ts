@@ -108,7 +108,9 @@ async function putReport(state: StateCore, machine: string, event: MachineEvent)
   const { [ANNOTATION_LAST_FAILURE]: before, [ANNOTATION_VOLUME_FAILURE]: volume, ...annotations } =
     stored?.metadata.annotations ?? {};
   const isBooting = machineStatus?.stage === Stage.BOOTING;
-  const isOver = reported?.stage === Stage.RUNNING;
+  const isNewAttempt = reported?.stage === Stage.INSTALLING &&
+    stored?.spec.machineStatus?.stage !== Stage.INSTALLING;
+  const isOver = reported?.stage === Stage.RUNNING || isNewAttempt;
   const last = failure === undefined ? isOver ? undefined : before : redactParameters(failure);
   await putResource(state, MachineStatusSnapshot, {
     id: machine,

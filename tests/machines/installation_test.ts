@@ -98,6 +98,39 @@ Deno.test("a failed installation shows the machine's error and is retried", asyn
   await untilReady(state);
 });
 
+Deno.test("a machine whose own installer fails after partitioning is installed after a reset", async () => {
+  await using server = await startServerProcess();
+  await using machine = await joinedMachine(server);
+  machine.quirks.badImages = { installer: "install" };
+  await createCluster(server.state, machine.uuid, TALOS_VERSION);
+  await within(DEADLINE_MS, "the failure is shown", async () => {
+    const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
+    return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
+  });
+  strictEqual(machine.calls.get("Bootstrap"), undefined);
+  machine.quirks.badImages = {};
+  await machine.powerOff();
+  delete machine.disk.partitioned;
+  machine.powerOn();
+  await untilReady(server.state);
+});
+
+Deno.test("`machine install` follows the installation across a server restart", async () => {
+  await using server = await startServerProcess();
+  const pace = { ...paceAt(50), installMs: 2_000 };
+  await using machine = await joinedMachine(server, { ...RECENT, pace });
+  const command = ctl(server, "machine", "install", machine.uuid, "--disk=vda", "--yes");
+  await machine.until(
+    () => machine.disk.partitioned !== undefined,
+    AbortSignal.timeout(DEADLINE_MS),
+  );
+  await server.end("SIGKILL");
+  await server.start();
+  const [code, output] = await command;
+  strictEqual(code, 0, output);
+  match(output, /runs the new system from its disk/);
+});
+
 Deno.test("the server installs Talos 1.14, and wipes its etcd volume on removal", async () => {
   await using server = await startServerProcess();
   const { state } = server;

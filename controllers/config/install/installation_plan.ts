@@ -156,6 +156,10 @@ function nextStep(facts: InstallationFacts): Step {
   if (before.installingInBoot && live?.stage !== Stage.MACHINE_STAGE_RUNNING) {
     return continueStep(before, facts);
   }
+  if (hasStoppedInstalling(facts)) {
+    const spec = { ...before, systemDisk: "", error: facts.words };
+    return { spec, waiting: UpgradeReason.InstallationIncomplete(facts.words) };
+  }
   // A disk that was reported earlier also counts, because it may still contain data.
   const systemDisk = present || before.systemDisk || "";
   if (systemDisk !== "") return { spec: { systemDisk } };
@@ -163,6 +167,16 @@ function nextStep(facts: InstallationFacts): Step {
   if (!needsInstallCall(status, facts.contract)) return retryStep(before, facts);
   // Stored before the call, so that a restarted server continues the installation.
   return { spec: { installingInBoot: boot }, retryAfterMs: 0 };
+}
+
+/**
+ * Whether the machine's own installer has failed, and the machine has not returned with an empty
+ * disk. Boot media halt on the partitions that such an installer leaves.
+ */
+function hasStoppedInstalling({ words, told, live, status }: InstallationFacts): boolean {
+  if (!words.startsWith("install:") || !wasConfigured(told)) return false;
+  return live === undefined ||
+    live.stage !== Stage.MACHINE_STAGE_RUNNING && Boolean(systemDiskOf(status));
 }
 
 function progressOf(current: Resource<typeof MachineInstallation> | undefined): Progress {

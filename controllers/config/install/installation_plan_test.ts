@@ -80,19 +80,33 @@ Deno.test("planMachineInstallation() retries a failed installation and reports t
 });
 
 Deno.test("planMachineInstallation() does not reinstall a machine that had Talos installed", () => {
-  const installed = plan({ status: statusOf("v1.12.11", true) });
+  const installed = plan({ status: statusOf("v1.12.11", true), words: "" });
   deepStrictEqual(installed.spec, { systemDisk: "/dev/sda" });
   // Only an operator can tell whether the disk is gone or was only wiped.
-  const lost = after(installed);
+  const lost = after(installed, { words: "" });
   deepStrictEqual([lost.spec, lost.waiting], [{ systemDisk: "/dev/sda" }, undefined]);
 });
 
 Deno.test("planMachineInstallation() decides nothing while the machine may still install", () => {
   const running = create(MachineStatusSpecSchema, { stage: Stage.MACHINE_STAGE_INSTALLING });
   for (const changes of [{ boot: "first" }, { live: running }, { live: undefined }]) {
-    deepStrictEqual(plan(changes).spec, {});
+    deepStrictEqual(plan({ ...changes, words: "" }).spec, {});
   }
   deepStrictEqual(plan({ told: undefined }).spec, {});
+});
+
+Deno.test("planMachineInstallation() does not take a failed installer's partitions for a system", () => {
+  const status = statusOf("v1.12.11", true);
+  const seen = plan({ status, boot: "first", words: "" });
+  for (const changes of [{ status }, { status, live: undefined }]) {
+    const stopped = after(seen, changes);
+    deepStrictEqual(
+      [stopped.waiting?.code, stopped.spec.systemDisk, stopped.spec.error],
+      ["InstallationIncomplete", "", FAILED.words],
+    );
+    // After a reset from the boot media, the disk is empty.
+    strictEqual(after(after(stopped), { nowMs: 1_010_000 }).spec.retryInBoot, "second");
+  }
 });
 
 const BLANK = { status: statusOf("v1.14.0", false), told: undefined };
