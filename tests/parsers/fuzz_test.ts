@@ -23,6 +23,7 @@ import { createCodec } from "../../cosi/store/codec.ts";
 import { parseGitUrl, parseHostKeys } from "../../git/remote.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import { parseHostPort } from "../../lang/host_port.ts";
+import { parsePathTemplate } from "../../lang/jsonpath.ts";
 import { parseSize } from "../../lang/size.ts";
 import { parseTemplate } from "../../lang/template/template.ts";
 import { parseVersion } from "../../lang/version.ts";
@@ -98,6 +99,10 @@ const TARGETS: Readonly<Record<string, Target>> = {
     '{{- define "a"}}{{printf "%05.1f %q" 1.5 \'x\'}}{{end}}{{range $i := 3}}{{end}}{{if eq 1 0x1 | not}}{{else}}{{template "a"}}{{end}}',
     (input) =>
       parseTemplate({ name: "a", text: input }, { steps: 1000, length: 10_000 }).fill(null),
+  ),
+  "JSONPath": text(
+    `a{range $.a[?(@.b>=1)]}{..b}{['c','b']}{"\\n"}{end}{.a[0:2:1].*}{.a[-1].c\\.d}`,
+    (input) => parsePathTemplate(input)({ a: [{ b: 1, c: null }, { b: [2n], "c.d": "e" }] }),
   ),
   "HTTP/1.1 requests": text(
     "POST /a?b HTTP/1.1\r\nHost: a\r\nContent-Length: 12\r\nConnection: close",
