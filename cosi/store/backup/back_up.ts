@@ -10,7 +10,7 @@
  * @module
  */
 
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { CodedError, ifExists } from "../../../base/errors.ts";
 import { checkDatabase, checkState, type KeyAccess } from "./check_state.ts";
 import { copyOwnedDatabase, copySharedDatabase } from "./copy_database.ts";
@@ -55,6 +55,7 @@ export async function backUp(options: BackupOptions): Promise<Manifest> {
   }
   await removeAbandonedDrafts(directory);
   try {
+    await Deno.mkdir(dirname(directory), { recursive: true, mode: 0o700 });
     using draft = await createDraft(directory);
     try {
       const manifest = await fill(draft.path, options);

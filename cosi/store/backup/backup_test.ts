@@ -121,6 +121,14 @@ Deno.test("a symlinked state is backed up with its write-ahead log and restored 
     await again.close();
   }));
 
+Deno.test("backUp() creates missing parent folders, which only their owner can read", () =>
+  withFiles("sqlite", async (world) => {
+    await (await world.open()).close();
+    await world.backUp("new/deeper/first");
+    strictEqual(((await Deno.stat(`${world.directory}/new`)).mode ?? 0) & 0o777, 0o700);
+    await world.restore("new/deeper/first");
+  }));
+
 Deno.test("backUp() rejects an existing directory and a missing state", () =>
   withFiles("sqlite", async (world) => {
     await rejects(world.backUp("backup"), { code: "notFound" });
