@@ -67,7 +67,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   const content = {
     spec: { data: text },
     labels: scope?.labels ?? {},
-    annotations: { ...annotations, ...description && { description } },
+    annotations: { ...stored ? annotations : named(name), ...description && { description } },
   };
   const step = stored && !isGone
     ? update(ConfigPatch, stored, content)
@@ -182,6 +182,11 @@ function patchIdOf(cluster: string, name: string): string {
   const [, weight = "500", rest] = /^(?:(\d{1,3})-)?(.*)/.exec(name.trim().replace(/\s+/g, "-")) ??
     [];
   return `${weight.padStart(3, "0")}-${cluster}-${rest || "draft"}`;
+}
+
+/** The annotation by which `ctl patch` finds a new patch: its name without the weight. */
+function named(name: string): { name: string } {
+  return { name: patchIdOf("", name).replace(/^\d+--/, "") };
 }
 
 function EditConflict(
