@@ -19,7 +19,7 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
   const action = `Cannot add git source ${JSON.stringify(name.slice(0, 64))}`;
   const refusal = (rule: string) => new CodedError("invalidArgument", `${action}: ${rule}`);
   if (previous !== undefined && !request.replace) {
-    const command = sh`batuta ctl source add ${name} --replace`;
+    const command = sh`batuta ctl source create ${name} --replace`;
     throw new CodedError("alreadyExists", `${action}: it exists; change it with "${command}"`);
   }
   if (!/^\P{Cc}{0,8192}$/u.test(credentials?.password ?? "")) {
@@ -39,6 +39,8 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
   const { spec, secrets } = splitCredentials(name, { ...request, webhookSecret, suspended });
   spec.webhookSecret ||= keptName;
   if (spec.hostKeys.length === 0 && previous?.url === spec.url) spec.hostKeys = previous.hostKeys;
+  // The age key is no login, so it outlasts a new one. Credentials are stored by origin.
+  if (isSameOrigin) spec.ageKeySecret ||= previous?.ageKeySecret ?? "";
   if (request.keepCredentials) {
     if (spec.username + spec.passwordSecret + spec.sshKeySecret) {
       throw refusal("keep the credentials or give new ones");
@@ -49,7 +51,6 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
       throw refusal("the credentials can be kept only with the same URL and CA; enter them again");
     }
     Object.assign(spec, { username, passwordSecret, sshKeySecret });
-    spec.ageKeySecret ||= previous.ageKeySecret;
   }
   return { spec, secrets, webhookSecret: kept ? "" : webhookSecret };
 }
