@@ -54,3 +54,9 @@ export function renameTalosContext(args: readonly string[]): readonly string[] {
     index > at ? word.replace(/^--context(?==|$)/, "--talos-context") : word
   );
 }
+
+/** Turns `--version` into its command. As an option, it would hide those of the subcommands. */
+export function expandVersion(args: readonly string[]): readonly string[] {
+  if (args[0] === "--version") return ["version"];
+  return args[0] === "ctl" && args[1] === "--version" ? ["ctl", "version", "--client"] : args;
+}

@@ -13,27 +13,45 @@ function plain(command: CommandUnknownOpts): Command {
   return command as unknown as Command;
 }
 
+/** Lists subcommands under a heading in the help. */
+function underHeading(heading: string, subcommands: Subcommands): Subcommands {
+  return Object.fromEntries(
+    Object.entries(subcommands).map(([name, load]) => [
+      name,
+      async (next?: string) => (await load(next)).helpGroup(`${heading}:`),
+    ]),
+  );
+}
+
 /** The loader of each subcommand. */
 export const SUBCOMMANDS: Subcommands = {
-  init: async () => plain((await import("./init/command.ts")).initCommand()),
-  serve: async () => (await import("./serve.ts")).serveCommand(),
-  lab: async () => (await import("./lab/command.ts")).labCommand(),
-  ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
-  backup: async () => (await import("./backup.ts")).backupCommand(),
-  bundle: async () => plain((await import("./bundle/command.ts")).bundleCommand()),
-  config: async () => plain((await import("./config/command.ts")).configCommand()),
-  configure: async () => (await import("./configure.ts")).configureCommand(),
-  dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
-  keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),
-  key: async () =>
-    (await import("./key.ts")).keyCommand().addCommand(
-      plain((await import("./ctl/provider/command.ts")).providerKeyCommand("provider")),
-    ),
-  soul: async () => (await import("./soul/soul.ts")).soulCommand(),
-  "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
-  soulctl: async () => (await import("./soulctl/command.ts")).soulctlCommand(),
-  state: async () => (await import("./state.ts")).stateCommand(),
-  version: async () => (await import("./server_version.ts")).serverVersionCommand(),
+  ...underHeading("Clusters on Talos Linux", {
+    ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
+    config: async () => plain((await import("./config/command.ts")).configCommand()),
+    lab: async () => (await import("./lab/command.ts")).labCommand(),
+  }),
+  ...underHeading("Set up and run the server", {
+    init: async () => plain((await import("./init/command.ts")).initCommand()),
+    serve: async () => (await import("./serve.ts")).serveCommand(),
+    configure: async () => (await import("./configure.ts")).configureCommand(),
+    key: async () =>
+      (await import("./key.ts")).keyCommand().addCommand(
+        plain((await import("./ctl/provider/command.ts")).providerKeyCommand("provider")),
+      ),
+    state: async () => (await import("./state.ts")).stateCommand(),
+    backup: async () => (await import("./backup.ts")).backupCommand(),
+    bundle: async () => plain((await import("./bundle/command.ts")).bundleCommand()),
+    dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
+  }),
+  ...underHeading("Linux hosts, with Soul Stack", {
+    soulctl: async () => (await import("./soulctl/command.ts")).soulctlCommand(),
+    keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),
+    soul: async () => (await import("./soul/soul.ts")).soulCommand(),
+    "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
+  }),
+  ...underHeading("This program", {
+    version: async () => (await import("./server_version.ts")).serverVersionCommand(),
+  }),
 };
 
 /** Runs a command line. */

@@ -9,7 +9,12 @@
 
 import { Command, CommanderError } from "commander";
 import { formatError } from "../base/errors.ts";
-import { commandWords, moveLeadingOptions, renameTalosContext } from "./leading_options.ts";
+import {
+  commandWords,
+  expandVersion,
+  moveLeadingOptions,
+  renameTalosContext,
+} from "./leading_options.ts";
 import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 import { findPlatformRefusal, HOST } from "./platform.ts";
@@ -32,7 +37,7 @@ export async function runSubcommand(
   typed: readonly string[],
 ): Promise<void> {
   sanitizeConsole();
-  const args = renameTalosContext(moveLeadingOptions(typed));
+  const args = expandVersion(renameTalosContext(moveLeadingOptions(typed)));
   const refusal = findPlatformRefusal(HOST, commandWords(args));
   if (refusal !== undefined && !args.includes("--help") && !args.includes("-h")) {
     console.error(`batuta: ${refusal}`);
@@ -50,13 +55,32 @@ export async function runSubcommand(
   const commands = load === undefined
     ? await Promise.all(Object.values(subcommands).map((each) => each()))
     : [await load(args[1])];
+  if (load === undefined) {
+    program.option("--version", "print the version").commandsGroup("This program:").helpCommand(
+      true,
+    );
+  }
   for (const command of commands) program.addCommand(command);
   inheritExit(program);
   try {
     await program.parseAsync([...args], { from: "user" });
   } catch (error) {
     Deno.exitCode = exitCodeOf(error);
+    if (error instanceof CommanderError && error.code === "commander.unknownCommand") {
+      if (name !== "ctl") suggestCtl(await subcommands.ctl?.(name), commandWords(args));
+    }
   }
+}
+
+/** Names the command of `ctl` that the words select, if there is one. */
+function suggestCtl(ctl: Command | undefined, words: readonly string[]): void {
+  const found: string[] = [];
+  let command = ctl;
+  for (const word of words) {
+    command = command?.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
+    if (command !== undefined) found.push(command.name());
+  }
+  if (found.length > 0) console.error(`Did you mean "batuta ctl ${found.join(" ")}"?`);
 }
 
 function inheritExit(command: Command): void {

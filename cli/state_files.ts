@@ -49,7 +49,7 @@ export async function filesOf(config: Config, doing: string): Promise<StateFiles
       throw refuse(
         doing,
         `${etcdAdvice(state.etcd)}. Copy api.directory too, and after a restore start the server ` +
-          'once with "batuta serve --after-restore". Or use "batuta ctl backup server", which ' +
+          'once with "batuta serve --after-restore". Or use "batuta ctl backup create --server", which ' +
           "works with every state store",
       );
     case "memory":

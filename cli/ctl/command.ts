@@ -9,7 +9,12 @@
  * @module
  */
 
-import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
+import {
+  Command,
+  type CommandUnknownOpts,
+  Help,
+  type HelpConfiguration,
+} from "@commander-js/extra-typings";
 import { serviceAccountCommand, userCommand, whoamiCommand } from "./account/command.ts";
 import { addressCommand } from "./address/command.ts";
 import { auditCommand } from "./audit/command.ts";
@@ -27,14 +32,14 @@ import { contextCommand, loginCommand, logoutCommand } from "./login/command.ts"
 import { logsCommand, machineCommand } from "./machine/command.ts";
 import { kubernetesReleaseCommand } from "./kubernetes_release.ts";
 import { mediaCommand } from "./media.ts";
-import { serverCommand, yesOption } from "./options.ts";
+import { serverCommand, underHeading, yesOption } from "./options.ts";
 import { notificationCommand } from "./notifications/command.ts";
 import { patchCommand } from "./patch/command.ts";
 import { providerCommand } from "./provider/command.ts";
 import { apiResourcesCommand, resourceCommands } from "./resource/command.ts";
 import { riskCommand } from "./risk/command.ts";
 import { secretCommand } from "./secret/command.ts";
-import { siteCommands } from "./site/command.ts";
+import { netbootCommand, siteCommand } from "./site/command.ts";
 import { sourceCommand } from "./git_sources/command.ts";
 import { supportCommand } from "./support.ts";
 import { talosconfigCommand } from "./talosconfig/command.ts";
@@ -44,7 +49,7 @@ import { versionCommand } from "./version.ts";
 
 function completionCommand(): CommandUnknownOpts {
   return new Command("completion").description("print a shell completion script")
-    .argument("<shell>", "bash, zsh or fish")
+    .argument("<shell>", "bash, zsh, fish or powershell")
     .action(async (shell) => (await import("./completion.ts")).runCompletion(shell));
 }
 
@@ -57,59 +62,83 @@ function completeCommand(siblings: readonly CommandUnknownOpts[]): CommandUnknow
     );
 }
 
-/** The function that declares each subcommand, by name. The help has the same order. */
-const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUnknownOpts[]>> = {
-  get: resourceCommands,
-  list: resourceCommands,
-  watch: resourceCommands,
-  apply: resourceCommands,
-  diff: resourceCommands,
-  edit: resourceCommands,
-  delete: resourceCommands,
-  secret: secretCommand,
-  explain: explainCommand,
-  doctor: doctorCommand,
-  risk: riskCommand,
-  cluster: clusterCommand,
-  fleet: fleetCommand,
-  backup: backupCommand,
-  template: templateCommand,
-  patch: patchCommand,
-  history: historyCommands,
-  revert: historyCommands,
-  talosconfig: talosconfigCommand,
-  kubeconfig: kubeconfigCommand,
-  kubetoken: kubetokenCommand,
-  logs: logsCommand,
-  machine: machineCommand,
-  disk: diskCommand,
-  media: mediaCommand,
-  "kubernetes-release": kubernetesReleaseCommand,
-  site: siteCommands,
-  netboot: siteCommands,
-  support: supportCommand,
-  audit: auditCommand,
-  jointoken: joinTokenCommand,
-  "api-resources": apiResourcesCommand,
-  provider: providerCommand,
-  address: addressCommand,
-  source: sourceCommand,
-  notification: notificationCommand,
-  autoscaler: autoscalerCommand,
-  user: userCommand,
-  serviceaccount: serviceAccountCommand,
-  token: tokenCommand,
-  whoami: whoamiCommand,
-  login: loginCommand,
-  logout: logoutCommand,
-  context: contextCommand,
-  version: versionCommand,
-  completion: completionCommand,
+type Declaration = () => CommandUnknownOpts | CommandUnknownOpts[];
+
+/** The headings of the help, each with the function that declares a subcommand, by name. */
+const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
+  "Connect": {
+    login: loginCommand,
+    logout: logoutCommand,
+    context: contextCommand,
+    whoami: whoamiCommand,
+    kubeconfig: kubeconfigCommand,
+    talosconfig: talosconfigCommand,
+  },
+  "Run clusters": {
+    cluster: clusterCommand,
+    patch: patchCommand,
+    secret: secretCommand,
+    template: templateCommand,
+    source: sourceCommand,
+    fleet: fleetCommand,
+    backup: backupCommand,
+    autoscaler: autoscalerCommand,
+  },
+  "Add and manage machines": {
+    machine: machineCommand,
+    media: mediaCommand,
+    netboot: netbootCommand,
+    jointoken: joinTokenCommand,
+    provider: providerCommand,
+    disk: diskCommand,
+  },
+  "Find and fix problems": {
+    explain: explainCommand,
+    logs: logsCommand,
+    doctor: doctorCommand,
+    risk: riskCommand,
+    history: historyCommands,
+    revert: historyCommands,
+    support: supportCommand,
+  },
+  "Work with any resource": {
+    get: resourceCommands,
+    list: resourceCommands,
+    watch: resourceCommands,
+    apply: resourceCommands,
+    diff: resourceCommands,
+    edit: resourceCommands,
+    delete: resourceCommands,
+    "api-resources": apiResourcesCommand,
+  },
+  "Control access": {
+    user: userCommand,
+    serviceaccount: serviceAccountCommand,
+    token: tokenCommand,
+    kubetoken: kubetokenCommand,
+    audit: auditCommand,
+  },
+  "Configure the server": {
+    notification: notificationCommand,
+    "kubernetes-release": kubernetesReleaseCommand,
+    site: siteCommand,
+    address: addressCommand,
+  },
+  "This program": {
+    version: versionCommand,
+    completion: completionCommand,
+  },
 };
 
-/** A script can pass `--yes` to every command, without knowing which ones may ask. */
-function acceptingYes(command: CommandUnknownOpts): CommandUnknownOpts {
-  command.commands.forEach(acceptingYes);
+/** An alias is a former spelling, so the help leaves it out. */
+const WITHOUT_ALIASES: HelpConfiguration = {
+  subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ""),
+  commandUsage: (command) => new Help().commandUsage(command).replace(/\|\S+/, ""),
+};
+
+/** Hides aliases. A script can pass `--yes` to every command, without knowing which ones may ask. */
+function finish(command: CommandUnknownOpts): CommandUnknownOpts {
+  command.configureHelp(WITHOUT_ALIASES).commands.forEach(finish);
   if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
     return command;
   }
@@ -121,16 +150,20 @@ function acceptingYes(command: CommandUnknownOpts): CommandUnknownOpts {
  * all takes longer than most calls.
  */
 export function ctlCommand(only = ""): CommandUnknownOpts {
-  const chosen = Object.hasOwn(DECLARATIONS, only) ? DECLARATIONS[only] : undefined;
-  const declarations = new Set(chosen === undefined ? Object.values(DECLARATIONS) : [chosen]);
-  const commands = [...declarations].flatMap((declare) => declare());
+  const isKnown = Object.values(TASKS).some((byName) => Object.hasOwn(byName, only));
+  const commands = Object.entries(TASKS).flatMap(([heading, byName]) => {
+    const wanted = Object.entries(byName).filter(([name]) => !isKnown || name === only);
+    const declarations = new Set(wanted.map(([, declare]) => declare));
+    return underHeading(heading, [...declarations].flatMap((declare) => declare()));
+  });
   // `ctl` parses the connection options wherever they appear, and passes them to the subcommand.
   const ctl = serverCommand("ctl", "manage clusters and machines through a running server")
+    .configureHelp(WITHOUT_ALIASES).commandsGroup("This program:").helpCommand(true)
     .hook("preAction", (parent, action) => {
       for (const [name, value] of Object.entries(parent.opts())) {
         action.setOptionValueWithSource(name, value, "cli");
       }
     });
-  for (const command of commands) ctl.addCommand(acceptingYes(command));
+  for (const command of commands) ctl.addCommand(finish(command));
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -36,12 +36,24 @@ compdef _batuta_ctl batuta
   fish: `complete -c batuta -n "__fish_seen_subcommand_from ctl" -f -a \\
   "(batuta ctl complete -- (commandline -opc)[3..] (commandline -ct) 2>/dev/null)"
 `,
+  // Windows PowerShell drops an empty argument, so a space stands for the word that has not begun.
+  powershell: `Register-ArgumentCompleter -Native -CommandName batuta -ScriptBlock {
+  param($word, $command, $cursor)
+  $words = @($command.CommandElements | Where-Object { $_.Extent.EndOffset -lt $cursor } |
+    ForEach-Object { $_.Extent.Text })
+  if ($words[1] -ne 'ctl') { return }
+  $words = @($words | Select-Object -Skip 2) + $(if ($word) { $word } else { ' ' })
+  batuta ctl complete '--' @words 2>$null | Where-Object { $_.StartsWith($word) }
+}
+`,
 };
 
 /** Prints the completion script for a shell. */
 export function runCompletion(shell: string): void {
   const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
-  if (script === undefined) throw usageError(`no completion for "${shell}": use bash, zsh or fish`);
+  if (script === undefined) {
+    throw usageError(`no completion for "${shell}": use bash, zsh, fish or powershell`);
+  }
   console.log(script.trimEnd());
 }
 
@@ -85,6 +97,8 @@ const SOURCES = new Map<string, (state: State) => Promise<readonly string[]>>([
   ["machines", completeMachine],
   ["cluster", (state) => completeId(state, "clusters")],
   ["class", (state) => completeId(state, "machineclasses")],
+  ["talos", (state) => completeId(state, "talosversions")],
+  ["kubernetes", (state) => completeId(state, "kubernetesversions")],
   ["patch", (state) => completeId(state, "configpatches")],
 ]);
 
@@ -123,20 +137,24 @@ async function findCandidates(
   };
   if (option !== undefined) {
     const value = /<(\w+)>/.exec(option.flags)?.[1];
-    // The value of --patch is a file, and --cluster and --class call theirs "name".
-    return option.argChoices ??
-      await from(
-        value === "name" ? option.name().split("-").at(-1) : value === "patch" ? "" : value,
-      );
+    // The value of --patch is a file. The option's name tells what a "name" or "version" is of.
+    const isGeneric = value === "name" || value === "version";
+    return option.argChoices?.map((choice) => choice.replace(/=.*/, "=")) ??
+      await from(isGeneric ? option.name().split("-").at(-1) : value === "patch" ? "" : value);
   }
-  const children = command?.commands ?? commands;
-  if (command === undefined || children.length > 0) return children.map((each) => each.name());
+  if (command === undefined) return commands.map((each) => each.name());
+  if (command.commands.length > 0) {
+    return command.createHelp().visibleCommands(command).map((each) => each.name())
+      .filter((name) => name !== "help");
+  }
   if (words.at(-1)?.startsWith("-")) {
     return command.options.flatMap(({ long, hidden }) => hidden ? [] : long ?? []);
   }
   const hasIds = commands.includes(command) ? TYPED.get(command.name()) : undefined;
   if (hasIds === undefined) {
-    return await from(command.registeredArguments[parsed.args.length]?.name());
+    const name = command.registeredArguments[parsed.args.length]?.name();
+    if (name !== "version") return await from(name);
+    return await from(command.name() === "media" ? "talos" : "kubernetes");
   }
   if (type === undefined) return await withState(options, completeType);
   return hasIds ? await withState(options, (state) => completeId(state, type)) : [];

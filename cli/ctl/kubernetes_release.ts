@@ -15,7 +15,7 @@ export function kubernetesReleaseCommand(): CommandUnknownOpts {
     "kubernetes-release",
     "choose the Kubernetes versions that clusters may use",
     [
-      serverCommand("add", "offer a version with every Talos version that supports it")
+      serverCommand("offer", "offer a version with every Talos version that supports it")
         .argument("<version>", "Kubernetes version, such as 1.34.3")
         .action((version, options) => runRelease(version, false, options)),
       serverCommand("withdraw", "stop offering a version; clusters that run it are not changed")

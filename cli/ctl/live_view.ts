@@ -134,6 +134,26 @@ export async function* framesOf<T>(
   }
 }
 
+/** Runs `wait`, and aborts its signal when it has ended or the time is over. */
+export async function withTimeout<T>(
+  timeoutMs: number,
+  operation: string,
+  wait: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const stop = new AbortController();
+  const expire = async (): Promise<never> => {
+    await systemClock.sleep(timeoutMs, stop.signal);
+    const message = `${operation} did not finish in time; it continues on the server`;
+    throw new CodedError("deadlineExceeded", message);
+  };
+  try {
+    // A timer rings at once if its delay exceeds 31 bits.
+    return await Promise.race([wait(stop.signal), ...timeoutMs < 2 ** 31 ? [expire()] : []]);
+  } finally {
+    stop.abort();
+  }
+}
+
 const CHECK_MS = 250;
 
 /**

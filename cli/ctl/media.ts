@@ -5,13 +5,14 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { ImageOptions } from "../../resources/media/image_request.ts";
 import type { ConnectOptions } from "./connect.ts";
-import { serverCommand } from "./options.ts";
+import { readingCommand } from "./options.ts";
+import type { OutputOptions } from "./output/formats.ts";
 
-type MediaOptions = ConnectOptions & ImageOptions & { readonly token?: string };
+type MediaOptions = ConnectOptions & OutputOptions & ImageOptions & { readonly token?: string };
 
 /** The command `media`. */
 export function mediaCommand(): CommandUnknownOpts {
-  return serverCommand(
+  return readingCommand(
     "media",
     "print the download URL of boot media for this server; keep it as secret as a join token",
   )
@@ -44,12 +45,21 @@ async function runMedia(talosVersion: string, options: MediaOptions): Promise<vo
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token/join_token.ts");
   const { requestImage } = await import("../../resources/media/image_request.ts");
+  const { findResource } = await import("../../cosi/typed.ts");
+  const { OfferedTalosVersion } = await import("../../resources/talos/talos_version.ts");
+  const { print } = await import("./output/print.ts");
   await withState(options, async (state, channel) => {
     const token = options.token === undefined
       ? ""
       : (await resolveToken(state, options.token)).metadata.id;
-    console.log(
-      await requestImage(createClient(ManagementService, channel), talosVersion, token, options),
-    );
+    const management = createClient(ManagementService, channel);
+    const url = await requestImage(management, talosVersion, token, options);
+    const version = talosVersion.replace(/^v/, "");
+    if (await findResource(state, OfferedTalosVersion, version) === undefined) {
+      console.error(
+        `batuta: warning: the server does not offer Talos ${version} to clusters; see "batuta ctl get talosversions"`,
+      );
+    }
+    print(options.output, { url }, () => `${url}\n`);
   });
 }

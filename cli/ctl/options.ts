@@ -6,7 +6,7 @@ import { Argument, Command, type CommandUnknownOpts, Option } from "@commander-j
 import { collect } from "../repeated_option.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { DEFAULT_ENDPOINT } from "./endpoint.ts";
-import { FORMATS } from "./output/formats.ts";
+import { outputOption, type TextFormat } from "./output/formats.ts";
 
 /** A command that connects to a server. */
 export function serverCommand(name: string, description: string): Command<[], ConnectOptions> {
@@ -19,27 +19,47 @@ export function serverCommand(name: string, description: string): Command<[], Co
     .option("--ca <file>", "PEM file with the CA certificates to trust for an https endpoint");
 }
 
-/** A command that only groups subcommands. */
+/** A command that prints a result as text, or in a format for programs. */
+export function readingCommand(name: string, description: string) {
+  return serverCommand(name, description).addOption(outputOption("text"));
+}
+
+/** Lists commands under a heading in the help of their parent. */
+export function underHeading(
+  heading: string,
+  commands: readonly CommandUnknownOpts[],
+): CommandUnknownOpts[] {
+  return commands.map((command) => command.helpGroup(`${heading}:`));
+}
+
+/**
+ * A command that only groups subcommands.
+ *
+ * @param hidden Released subcommands that have moved. A renamed one has an alias instead.
+ */
 export function commandGroup(
   name: string,
   description: string,
   commands: readonly CommandUnknownOpts[],
+  hidden: readonly CommandUnknownOpts[] = [],
 ): CommandUnknownOpts {
   const group = new Command(name).description(description);
+  if (commands.some((command) => command.helpGroup())) {
+    group.commandsGroup("Help:").helpCommand(true);
+  }
   for (const command of commands) group.addCommand(command);
+  for (const command of hidden) group.addCommand(command, { hidden: true });
   return group;
 }
 
-/** The option `--output` with all formats. */
-export function outputOption() {
-  return new Option("-o, --output <format>", "output format").choices(FORMATS).default(
-    "table" as const,
-  );
+/** A subcommand named `list` or `ls`. */
+export function listCommand(description: string, ...formats: readonly TextFormat[]) {
+  return serverCommand("list", description).alias("ls").addOption(outputOption(...formats));
 }
 
-/** A subcommand named `list` or `ls`. */
-export function listCommand(description: string) {
-  return serverCommand("list", description).alias("ls").addOption(outputOption());
+/** The option `--selector`. */
+export function selectorOption() {
+  return new Option("-l, --selector <terms>", "label selector, such as a=b,c!=d,!e,f in (g,h)");
 }
 
 /** A cluster name that defaults to the only cluster. */
@@ -47,10 +67,9 @@ export function optionalCluster() {
   return new Argument("[cluster]", "cluster name; optional if there is only one cluster");
 }
 
-/** The option `--timeout` of a command that waits for an operation. */
-export function timeoutOption(fallback: string) {
-  return new Option("--timeout <duration>", "fail if the operation takes longer than this")
-    .default(fallback);
+/** The changes of a `label` command. */
+export function labelsArgument() {
+  return new Argument("[label...]", '"key=value" or "key" sets a label, and "key-" removes it');
 }
 
 /** The option `--yes` of a command that asks for confirmation on a terminal. */

@@ -11,6 +11,7 @@ import type { LabelQuery } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { usageError } from "../usage.ts";
 import { parseDuration } from "../../lang/duration.ts";
+import type { Selection } from "../../cosi/state/state.ts";
 
 /** Reads a label selector of the command line. */
 export function readSelector(selector: string): LabelQuery {
@@ -19,6 +20,11 @@ export function readSelector(selector: string): LabelQuery {
   } catch (error) {
     throw usageError(formatError(error));
   }
+}
+
+/** Selects the resources that match `--selector`, or all without it. */
+export function readSelection(selector: string | undefined): Selection {
+  return selector === undefined ? {} : { labelQueries: [readSelector(selector)] };
 }
 
 /** Splits the values of a repeatable option at commas and white space. */
@@ -37,6 +43,11 @@ export function readWait(option: string, text: string): number {
   const seconds = parseDuration(text);
   if (seconds !== undefined && seconds >= 0) return seconds * 1000;
   throw usageError(`${option} must be a duration such as 90s or 10m: got "${text}"`);
+}
+
+/** Parses `--timeout`, and returns milliseconds; `Infinity` for "none". */
+export function readTimeout(text: string): number {
+  return text.trim().toLowerCase() === "none" ? Infinity : readWait("--timeout", text);
 }
 
 /** Parses a duration of at least one second, and returns seconds. Errors show `examples`. */

@@ -201,7 +201,7 @@ Deno.test("batuta ctl exits with 2 for a usage error and 1 for a failure", () =>
       ["get clustermachinec", 2, /ambiguous; it matches:\n {2}ClusterMachineConfigPatches/],
       ["get cluster one -l a=b", 2, /not both/],
       ["list cluster -l a=b=c", 2, /Cannot read selector "a=b=c"/],
-      ["list cluster -o xml", 2, /Allowed choices are table, wide, yaml, json, name/],
+      ["list cluster -o xml", 2, /Allowed choices are table, wide, name, json, yaml/],
       ["apply -f nowhere.yaml", 2, /file "nowhere.yaml" does not exist/],
       [
         "apply -f -",
@@ -256,9 +256,11 @@ Deno.test("batuta ctl infraprovider key makes a key that the public client reads
 
 Deno.test("batuta ctl complete offers commands, types and IDs", () =>
   withServer(async (ctl) => {
-    match((await ctl("complete -- g")).out, /^get\n(.*\n)*provider\n/);
+    match((await ctl("complete -- g")).out, /\nprovider\n(.*\n)*get\n/);
     match((await ctl("complete -- get clus")).out, /\nclusterstatuses\n/);
     strictEqual((await ctl("complete -- get talosversion 1")).out, "1.12.9\n");
+    strictEqual((await ctl("complete -- cluster upgrade a --talos 1")).out, "1.12.9\n");
+    match((await ctl("complete -- cluster b")).out, /^list\n(?![^]*backups)/);
   }));
 
 Deno.test("batuta ctl says what to check when the server is unreachable", async () => {

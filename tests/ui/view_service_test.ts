@@ -175,13 +175,13 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     const timeless = (text = "") => text.replace(/for \d+\w/g, "");
     strictEqual(
       timeless(cluster.explanation?.text),
-      timeless(await explain(reader, "cluster", ref.id, { verbose: true })),
+      timeless((await explain(reader, "cluster", ref.id, { verbose: true })).text),
     );
     for (
       const [type, name = ""] of [["cluster", ref.id], ["machine", diskless[0]?.name]] as const
     ) {
       const { calls, connection } = countCalls(server, reader);
-      match(await explain(connection, type, name, {}), /^Action required: .*no disk/m);
+      match((await explain(connection, type, name, {})).text, /^Action required: .*no disk/m);
       ok(calls() > 0 && calls() <= 5, `${calls()} calls`);
     }
     for (const { metadata } of server.state.snapshot(ControllerWait)) {

@@ -4,7 +4,7 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { roleOption, ttlOption } from "./shared.ts";
-import { commandGroup, outputOption, serverCommand, yesOption } from "../options.ts";
+import { commandGroup, listCommand, readingCommand, serverCommand, yesOption } from "../options.ts";
 
 const EMAIL_HELP = "email address of the user";
 const NAME_HELP = "service account name";
@@ -29,7 +29,7 @@ export function userCommand(): CommandUnknownOpts {
     serverCommand("link", "print a one-time link with which a user sets a password or passkey")
       .argument("<email>", EMAIL_HELP)
       .action(async (email, options) => (await load()).runLink(email, options)),
-    serverCommand("list", "list all users").addOption(outputOption())
+    listCommand("list all users")
       .action(async (options) => (await load()).runList(options)),
     setRoleCommand("<email>", EMAIL_HELP),
     serverCommand("delete", "delete a user and revoke the user's keys, sessions and tokens")
@@ -56,8 +56,7 @@ export function serviceAccountCommand(): CommandUnknownOpts {
       .argument("<name>", NAME_HELP)
       .addOption(ttlOption())
       .action(async (name, options) => (await load()).runRenew(name, options)),
-    serverCommand("list", "list the keys of all service accounts and providers")
-      .addOption(outputOption())
+    listCommand("list the keys of all service accounts and providers")
       .action(async (options) => (await load()).runList(options)),
     setRoleCommand("<name>", NAME_HELP),
     serverCommand("delete", "delete a service account and revoke its keys and tokens")
@@ -70,6 +69,6 @@ export function serviceAccountCommand(): CommandUnknownOpts {
 
 /** The command `whoami`. */
 export function whoamiCommand(): CommandUnknownOpts {
-  return serverCommand("whoami", "show your identity and role")
+  return readingCommand("whoami", "show your identity and role")
     .action(async (options) => (await import("./user.ts")).runWhoami(options));
 }

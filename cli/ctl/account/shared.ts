@@ -9,7 +9,7 @@ import { findRole, type Role, ROLES } from "../../../resources/auth/roles.ts";
 import type { Client } from "../../../rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import type { ConnectOptions } from "../connect.ts";
-import type { Format } from "../resource/output.ts";
+import type { Format } from "../output/formats.ts";
 
 /** A client of the management service. */
 export type Management = Client<typeof ManagementService>;

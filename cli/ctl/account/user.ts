@@ -12,6 +12,8 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { type ListOptions, readRole, type RoleOptions, withManagement } from "./shared.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** Creates a user, who has no credentials yet. */
 export async function runCreate(email: string, options: RoleOptions): Promise<void> {
@@ -64,14 +66,19 @@ export async function runDelete(
 }
 
 /** Prints the caller's identity and role as the server sees them. */
-export async function runWhoami(options: ConnectOptions): Promise<void> {
+export async function runWhoami(options: ConnectOptions & OutputOptions): Promise<void> {
   const user = await withState(
     options,
     (state) => findResource(state, CurrentUser, CURRENT_USER_ID),
   );
-  writeOutput(
-    user?.spec.userId
-      ? `${user.spec.identity} (${user.spec.role})\n`
-      : "anonymous: authentication is disabled on this server\n",
+  const { userId = "", identity = "", role = "" } = user?.spec ?? {};
+  const anonymous = userId === "";
+  print(
+    options.output,
+    { identity, role, anonymous },
+    () =>
+      anonymous
+        ? "anonymous: authentication is disabled on this server\n"
+        : `${identity} (${role})\n`,
   );
 }

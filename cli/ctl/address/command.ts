@@ -7,10 +7,10 @@ import {
   acceptRiskOption,
   commandGroup,
   dryRunOption,
-  outputOption,
   serverCommand,
   yesOption,
 } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 /** The command `address`. */
 export function addressCommand(): CommandUnknownOpts {

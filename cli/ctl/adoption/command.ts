@@ -4,11 +4,16 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, serverCommand, timeoutOption, yesOption } from "../options.ts";
+import { dryRunOption, yesOption } from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
 
 /** The command `adopt`. */
 export function adoptCommand(): CommandUnknownOpts {
-  return serverCommand("adopt", "take over a running Talos cluster without a reboot or a reinstall")
+  return waitingCommand(
+    "adopt",
+    "take over a running Talos cluster without a reboot or a reinstall",
+    { wait: true, until: "the unlocked cluster is ready", timeout: "30m" },
+  )
     .option("--talosconfig <file>", "talosconfig of the cluster, with the role os:admin")
     .option(
       "--talos-context <name>",
@@ -38,7 +43,5 @@ export function adoptCommand(): CommandUnknownOpts {
     )
     .addOption(dryRunOption())
     .addOption(yesOption())
-    .option("--no-wait", "unlock the cluster and return without waiting until it is ready")
-    .addOption(timeoutOption("30m"))
     .action(async (options) => (await import("./run.ts")).runClusterAdopt(options));
 }

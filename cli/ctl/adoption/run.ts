@@ -7,11 +7,11 @@ import { sh } from "../../../base/shell.ts";
 import { oneLine } from "../../../base/words.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { writeOutput } from "../../output_write.ts";
-import { followProgress, type WaitOptions } from "../cluster/progress.ts";
+import { followProgress } from "../cluster/progress.ts";
 import { confirm } from "../confirm.ts";
 import { withState } from "../connect.ts";
 import type { ReviewOptions } from "../plan/review.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { executeAbort, planAbort } from "./abort.ts";
 import { type AccessOptions, readAccess } from "./access.ts";
 import { findNodes, type FoundNodes } from "./nodes.ts";
@@ -19,6 +19,7 @@ import { prepareAdoption, type PrepareOptions } from "./prepare.ts";
 import { formatAdoption, formatFindings } from "./print.ts";
 import { type AdoptingServer, findTarget, type Target } from "./server.ts";
 import { executeAdoption } from "./steps.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 /** The options of the command. */
 export interface AdoptOptions extends AccessOptions, PrepareOptions, ReviewOptions, WaitOptions {
@@ -29,7 +30,7 @@ export interface AdoptOptions extends AccessOptions, PrepareOptions, ReviewOptio
 
 /** Connects to the server, and adopts or aborts. */
 export async function runClusterAdopt(options: AdoptOptions): Promise<void> {
-  const timeoutMs = readWait("--timeout", options.timeout);
+  const timeoutMs = readTimeout(options.timeout);
   // A closed output must not stop the command between two steps.
   const print = (text: string) => writeOutput(text, () => {});
   await withState(

@@ -18,16 +18,17 @@ import { createTable } from "../output/table.ts";
 import { untilInterrupted } from "../signal.ts";
 import { resolveType } from "../resource/type_names.ts";
 import { readSeconds } from "../usage.ts";
+import { formatItem } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
 type Filters = Readonly<
   Partial<Record<"actor" | "cluster" | "event" | "type" | "id" | "search", string>>
 >;
 
-interface AuditOptions extends ConnectOptions, Filters {
+interface AuditOptions extends ConnectOptions, OutputOptions, Filters {
   readonly since?: string;
   readonly follow?: boolean;
   readonly fromId?: string;
-  readonly output: "table" | "json";
 }
 
 const DAY_MS = 86_400_000;
@@ -43,7 +44,7 @@ export async function runAudit(
   days: { readonly startTime: string; readonly endTime: string },
   options: AuditOptions,
 ): Promise<void> {
-  const { follow = false, fromId = "0" } = options;
+  const { follow = false, fromId = "0", output } = options;
   const sinceMs = readSince(options.since);
   if (!/^\d{1,15}$/.test(fromId)) {
     throw usageError(`--from-id must be a number: got "${fromId}"`);
@@ -77,13 +78,15 @@ export async function runAudit(
         const text = decoder.decode(auditLog);
         const line = JSON.parse(text) as Line;
         if (line.event_ts < sinceMs || !matches(line, text, { ...options, type })) continue;
-        if (options.output === "json") writeOutput(`{"id":${id},${text.slice(1)}`);
+        // The stored text has exact numbers.
+        if (output === "json") writeOutput(`{"id":${id},${text.slice(1)}`);
+        else if (isData(output)) writeOutput(formatItem(output, { id, ...line }));
         else if (rows.push(rowOf(line)) >= ROWS || follow) {
           writeOutput(table.render(rows.splice(0)));
         }
       }
     });
-    if (options.output === "table") writeOutput(table.render(rows));
+    if (!isData(output)) writeOutput(table.render(rows));
   });
 }
 

@@ -4,6 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { serverCommand } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 const EVENT_TYPES = [
   "create",
@@ -36,10 +37,7 @@ export function auditCommand(): CommandUnknownOpts {
     .option("--type <type>", "filter by resource type: its name, an alias or a unique prefix")
     .option("--id <id>", "filter by resource ID; for a join token, use its fingerprint")
     .option("--search <text>", "filter by text anywhere in the event, ignoring case")
-    .addOption(
-      new Option("-o, --output <format>", "output format").choices(["table", "json"] as const)
-        .default("table" as const),
-    )
+    .addOption(outputOption("table"))
     .action(async (first, last, options) =>
       (await import("./audit.ts")).runAudit(
         { startTime: first ?? "", endTime: last ?? "" },

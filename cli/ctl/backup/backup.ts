@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl backup server` and `bucket`. @module */
+/** `batuta ctl backup create --server` and `bucket`. @module */
 
 import { CodedError } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
@@ -17,23 +17,37 @@ import {
 } from "../../../resources/backup/server_backup.ts";
 import { readS3Credentials } from "../../s3_credentials.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { followTypes } from "../live_view.ts";
+import { followTypes, withTimeout } from "../live_view.ts";
+import { readTimeout } from "../usage.ts";
+import { usageError } from "../../usage.ts";
 
 /** Requests a backup and waits for the result. */
-export async function runServerBackup(options: ConnectOptions): Promise<void> {
+export async function runServerBackup(
+  cluster: string | undefined,
+  options: ConnectOptions & { readonly timeout: string },
+): Promise<void> {
+  if (cluster !== undefined) throw usageError("pass either a cluster or --server, not both");
+  const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state) => {
     await putResource(state, ServerBackupRequest, { id, spec: { request: crypto.randomUUID() } });
-    const stop = new AbortController();
     const { promise, resolve, reject } = Promise.withResolvers<ServerBackupStatusSpec>();
     // A later request of someone else includes this one.
-    followTypes(state, [[ServerBackupRequest], [ServerBackupStatus]], (view) => {
-      const asked = view(ServerBackupRequest).get(id)?.spec.request;
-      const status = view(ServerBackupStatus).get(id)?.spec;
-      if (asked === undefined) {
-        reject(new CodedError("unavailable", "The server restarted during the backup; try again"));
-      } else if (status?.request === asked && !status.isRunning) resolve(status);
-    }, stop.signal).catch(reject);
-    const { error, warning, location, lastBackup } = await promise.finally(() => stop.abort());
+    const { error, warning, location, lastBackup } = await withTimeout(
+      timeoutMs,
+      "The backup",
+      (signal) => {
+        followTypes(state, [[ServerBackupRequest], [ServerBackupStatus]], (view) => {
+          const asked = view(ServerBackupRequest).get(id)?.spec.request;
+          const status = view(ServerBackupStatus).get(id)?.spec;
+          if (asked === undefined) {
+            reject(
+              new CodedError("unavailable", "The server restarted during the backup; try again"),
+            );
+          } else if (status?.request === asked && !status.isRunning) resolve(status);
+        }, signal).catch(reject);
+        return promise;
+      },
+    );
     if (error !== "") throw new CodedError("unavailable", oneLine(error));
     console.log(`backup of the server created and verified: ${location}/${lastBackup}`);
     if (warning !== "") console.error(oneLine(warning));

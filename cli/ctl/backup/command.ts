@@ -3,14 +3,45 @@
 /** Declares `batuta ctl backup`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, serverCommand } from "../options.ts";
+import { commandGroup, optionalCluster, serverCommand } from "../options.ts";
+import { timeoutOption } from "../wait_options.ts";
+import { outputOption } from "../output/formats.ts";
+
+function load() {
+  return import("./backup.ts");
+}
+
+/** The command `backup create`, which was released as `cluster backup`. */
+export function createBackupCommand(name: string): CommandUnknownOpts {
+  return serverCommand(name, "back up a cluster's etcd now, and wait until the backup is verified")
+    .addArgument(optionalCluster())
+    .option("--server", "back up the server's state, configuration and keys instead")
+    .addOption(timeoutOption("none"))
+    .action(async (cluster, options) =>
+      options.server
+        ? (await load()).runServerBackup(cluster, options)
+        : (await import("../cluster/backup.ts")).runClusterBackup(cluster, options)
+    );
+}
+
+/** The command `backup list`, which was released as `cluster backups`. */
+export function listBackupsCommand(name: string): CommandUnknownOpts {
+  return serverCommand(name, "list the etcd backups of a cluster")
+    .addArgument(optionalCluster())
+    .option("--deleted", "list the backups of deleted clusters, which can still be restored")
+    .addOption(outputOption("table"))
+    .action(async (cluster, options) =>
+      options.deleted
+        ? (await import("../cluster/deleted_backups.ts")).runDeletedBackups(cluster, options)
+        : (await import("../cluster/backup.ts")).runClusterBackups(cluster, options)
+    );
+}
 
 /** The command `backup`. */
 export function backupCommand(): CommandUnknownOpts {
-  const load = () => import("./backup.ts");
-  return commandGroup("backup", "back up the server, and choose the bucket of all backups", [
-    serverCommand("server", "back up the server's state, configuration and keys now")
-      .action(async (options) => (await load()).runServerBackup(options)),
+  return commandGroup("backup", "back up clusters and the server", [
+    createBackupCommand("create"),
+    listBackupsCommand("list").alias("ls"),
     serverCommand(
       "bucket",
       "store backups in an S3 bucket, with the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster backup` and `backups`. @module */
+/** `batuta ctl backup create` and `list` for the etcd of a cluster. @module */
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
@@ -12,18 +12,22 @@ import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { writeOutput } from "../../output_write.ts";
 import { getCluster } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { createTable } from "../output/table.ts";
 import { oneLine } from "../../../base/words.ts";
+import { withTimeout } from "../live_view.ts";
+import { readTimeout } from "../usage.ts";
+import { print, timeOrNull } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
 /** Requests a backup and waits for the result. */
 export async function runClusterBackup(
   word: string | undefined,
-  options: ConnectOptions,
+  options: ConnectOptions & { readonly timeout: string },
 ): Promise<void> {
+  const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state) => {
     const id = await getCluster(state, word);
     // The spec has no time, because the local clock may differ from the server's.
@@ -34,18 +38,18 @@ export async function runClusterBackup(
     });
     const asked = await findResource(state, EtcdManualBackup, id);
     const askedMs = asked === undefined ? 0 : writtenMs(asked.metadata);
-    const { error, backup } = await followCluster(
-      state,
-      id,
-      [EtcdBackupStatus, EtcdBackup],
-      (view) => {
-        const { metadata, spec } = view(EtcdBackupStatus).get(id) ?? {};
-        const isTaken = Number(metadata?.annotations[ANNOTATION_BACKUP_REQUEST]) >= askedMs;
-        if (spec === undefined || !isTaken || spec.status === Status.Running) return undefined;
-        if (spec.status === Status.Error) return { error: spec.error, backup: undefined };
-        const backup = view(EtcdBackup).get(`${id}-${spec.lastBackupTime?.seconds}`);
-        return backup && { error: spec.error, backup };
-      },
+    const { error, backup } = await withTimeout(
+      timeoutMs,
+      "The backup",
+      (signal) =>
+        followCluster(state, id, [EtcdBackupStatus, EtcdBackup], (view) => {
+          const { metadata, spec } = view(EtcdBackupStatus).get(id) ?? {};
+          const isTaken = Number(metadata?.annotations[ANNOTATION_BACKUP_REQUEST]) >= askedMs;
+          if (spec === undefined || !isTaken || spec.status === Status.Running) return undefined;
+          if (spec.status === Status.Error) return { error: spec.error, backup: undefined };
+          const backup = view(EtcdBackup).get(`${id}-${spec.lastBackupTime?.seconds}`);
+          return backup && { error: spec.error, backup };
+        }, signal),
     );
     if (backup === undefined) throw new CodedError("unavailable", oneLine(error));
     console.log(`backup of ${id} created and verified: ${rowOf(backup).join("  ")}`);
@@ -56,14 +60,19 @@ export async function runClusterBackup(
 /** Lists the backups of a cluster, and warns when the last attempt failed. */
 export async function runClusterBackups(
   word: string | undefined,
-  options: ConnectOptions,
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   await withState(options, async (state) => {
     const id = await getCluster(state, word);
-    const rows = (await listBackups(state, id)).map(rowOf);
-    if (rows.length === 0) {
-      console.error(`no backups; create one with "${sh`batuta ctl cluster backup ${id}`}"`);
-    } else writeOutput(createTable(["BACKUP", "CREATED", "SIZE"], { bold: false }).render(rows));
+    const backups = await listBackups(state, id);
+    const data = backups.map(({ spec: { snapshot, createdAt, size } }) => (
+      { name: snapshot, cluster: id, created: timeOrNull(instantMs(createdAt)), sizeBytes: size }
+    ));
+    const table = createTable(["BACKUP", "CREATED", "SIZE"], { bold: false });
+    print(options.output, data, () => data.length > 0 ? table.render(backups.map(rowOf)) : "");
+    if (data.length === 0 && !isData(options.output)) {
+      console.error(`no backups; create one with "${sh`batuta ctl backup create ${id}`}"`);
+    }
     const error = (await findResource(state, EtcdBackupStatus, id))?.spec.error;
     if (error) console.error(`last attempt: ${oneLine(error)}`);
   });

@@ -2,10 +2,8 @@
 
 /** `batuta ctl cluster channel`: shows or sets the release channel of a cluster. @module */
 
-import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
 import { oneLine } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, findResource, replaceResource } from "../../../cosi/typed.ts";
@@ -15,17 +13,19 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { isNewerPatch, PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import type { Channel } from "../../../rpc/client.ts";
-import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { usageError } from "../../usage.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
+import { parseDuration } from "../../../lang/duration.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** Sets the channel and the delay if they are given, and prints the available upgrades. */
 export async function runClusterChannel(
   name: string,
   word: string | undefined,
-  options: ConnectOptions & { readonly delay?: string },
+  options: ConnectOptions & OutputOptions & { readonly delay?: string },
 ): Promise<void> {
   const [channel, delay] = [word, options.delay].map((text) => text?.trim().toLowerCase());
   if (channel !== undefined && channel !== PATCH_CHANNEL && channel !== "none") {
@@ -46,24 +46,30 @@ export async function runClusterChannel(
     // The server delays this read until it has processed the preceding write.
     const status = (await findResource(state, ClusterReleaseStatus, id))?.spec;
     const { annotations } = (await readCluster(state, id)).metadata;
+    const followed = annotations[SETTINGS.releaseChannel.key];
+    const wait = annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback;
+    const data = {
+      cluster: id,
+      channel: followed ?? "none",
+      delaySeconds: parseDuration(wait),
+      talos: releasesOf(status?.talos),
+      kubernetes: releasesOf(status?.kubernetes),
+      reason: status?.reason ?? "",
+    };
     const lines = [
-      annotations[SETTINGS.releaseChannel.key] === undefined
+      followed === undefined
         ? `cluster ${id} follows no release channel`
-        : `cluster ${id} follows patch releases with a delay of ${
-          annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback
-        }`,
+        : `cluster ${id} follows patch releases with a delay of ${wait}`,
       status?.talos && describe("Talos", status.talos),
       status?.kubernetes && describe("Kubernetes", status.kubernetes),
       status?.reason,
     ];
-    writeOutput(lines.flatMap((line) => line ? `${oneLine(line)}\n` : []).join(""));
+    print(
+      options.output,
+      data,
+      () => lines.flatMap((line) => line ? `${oneLine(line)}\n` : []).join(""),
+    );
   });
-}
-
-async function readCluster(state: State, id: string): Promise<Resource<typeof Cluster>> {
-  const cluster = await findResource(state, Cluster, id);
-  if (cluster === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
-  return cluster;
 }
 
 async function setChannel(
@@ -86,6 +92,12 @@ async function setChannel(
   const content = { spec: cluster.spec, annotations };
   await warnOfOwners(connection, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
   await replaceResource(state, Cluster, cluster, content);
+}
+
+function releasesOf(releases: ComponentReleases | undefined) {
+  if (releases === undefined) return null;
+  const { version, newestPatch, nextMinor, skipped } = releases;
+  return { version, outdated: isNewerPatch(newestPatch, version), newestPatch, nextMinor, skipped };
 }
 
 function describe(name: string, releases: ComponentReleases): string {

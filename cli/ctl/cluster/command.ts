@@ -9,46 +9,68 @@ import { maintenanceCommands } from "../maintenance/command.ts";
 import {
   acceptRiskOption,
   commandGroup,
+  labelsArgument,
   listCommand,
   optionalCluster,
+  readingCommand,
+  selectorOption,
   serverCommand,
+  underHeading,
   yesOption,
 } from "../options.ts";
 import { disruptionCommands } from "./disruption_command.ts";
 import { handoverCommands } from "./handover_command.ts";
 import { lifecycleCommands } from "./lifecycle_command.ts";
+import { waitingCommand, withWaitDuration } from "../wait_options.ts";
+import { outputOption } from "../output/formats.ts";
+import { createBackupCommand, listBackupsCommand } from "../backup/command.ts";
 
 function onCluster(name: string, description: string) {
   return serverCommand(name, description).argument("<cluster>", "cluster name");
 }
 
+function showing(name: string, description: string) {
+  return readingCommand(name, description).argument("<cluster>", "cluster name");
+}
+
 function statusCommand(): CommandUnknownOpts {
-  return serverCommand(
+  return waitingCommand(
     "status",
     "show the machine sets and machines of a cluster, and why any are not ready",
+    {
+      wait: undefined,
+      until: "the cluster is ready and its changes are rolled out",
+      timeout: "30m",
+    },
   )
     .addArgument(optionalCluster())
-    .option(
-      "-w, --watch",
-      "keep printing changes of the cluster status (without this flag, a terminal shows them until the cluster is ready)",
-    )
     .addOption(
       new Option(
-        "--wait <duration>",
-        "wait until the cluster is ready and its changes are rolled out; fail after this timeout",
-      )
-        .conflicts("watch"),
+        "-w, --watch",
+        "keep printing changes of the cluster status (without this flag, a terminal shows them until the cluster is ready)",
+      ).conflicts("wait"),
     )
+    .addOption(outputOption("text"))
     .action(async (cluster, options) =>
       (await import("./status.ts")).runClusterStatus(cluster, options)
     );
 }
 
+function labelCommand(): CommandUnknownOpts {
+  return showing("label", "set or remove labels of a cluster; without labels, show them")
+    .addArgument(labelsArgument())
+    .action(async (cluster, labels, options) =>
+      (await import("./label.ts")).runClusterLabel(cluster, labels, options)
+    );
+}
+
 function upgradeCommand(): CommandUnknownOpts {
-  return onCluster(
+  return waitingCommand(
     "upgrade",
     "upgrade Talos or Kubernetes: show the plan, then follow the progress",
+    { wait: true, until: "the upgrade has finished", timeout: "none" },
   )
+    .argument("<cluster>", "cluster name")
     .option("--talos <version>", "target Talos version")
     .option("--kubernetes <version>", "target Kubernetes version")
     .addOption(
@@ -62,14 +84,13 @@ function upgradeCommand(): CommandUnknownOpts {
     )
     .option("--dry-run", "show the plan and change nothing")
     .addOption(acceptRiskOption())
-    .option("--wait <duration>", "fail if the upgrade takes longer than this; 0 returns at once")
     .action(async (cluster, options) =>
       (await import("./upgrade.ts")).runClusterUpgrade(cluster, options)
     );
 }
 
 function channelCommand(): CommandUnknownOpts {
-  return onCluster("channel", "show available upgrades, or follow patch releases automatically")
+  return showing("channel", "show available upgrades, or follow patch releases automatically")
     .argument("[channel]", '"patch" to follow the newest patch releases, or "none" to stop')
     .option("--delay <duration>", "wait this long after a release is first offered (default: 7d)")
     .action(async (cluster, channel, options) =>
@@ -94,7 +115,7 @@ function releaseCommand(): CommandUnknownOpts {
 }
 
 function manifestsCommand(): CommandUnknownOpts {
-  return onCluster(
+  return showing(
     "manifests",
     "show pending changes to kube-proxy, CoreDNS and other bootstrap manifests",
   )
@@ -105,7 +126,7 @@ function manifestsCommand(): CommandUnknownOpts {
 }
 
 function imagesCommand(): CommandUnknownOpts {
-  return onCluster("images", "show the image factory, registry and discovery service of a cluster")
+  return showing("images", "show the image factory, registry and discovery service of a cluster")
     .option("--update", "move the cluster to those of the server; shows the plan and asks first")
     .option("--dry-run", "show the plan of --update and change nothing")
     .addOption(acceptRiskOption())
@@ -116,7 +137,7 @@ function imagesCommand(): CommandUnknownOpts {
 }
 
 function contractCommand(): CommandUnknownOpts {
-  return onCluster("contract", "show or raise the Talos version whose defaults a cluster has")
+  return showing("contract", "show or raise the Talos version whose defaults a cluster has")
     .option("--to <version>", "the new contract, such as v1.13; shows the plan and asks first")
     .option("--dry-run", "show the plan of --to and change nothing")
     .addOption(acceptRiskOption())
@@ -159,19 +180,6 @@ function recoveryCommand(name: string, description: string) {
 
 function etcdCommands(): CommandUnknownOpts[] {
   return [
-    serverCommand("backup", "back up etcd now and wait until the backup is verified")
-      .addArgument(optionalCluster())
-      .action(async (cluster, options) =>
-        (await import("./backup.ts")).runClusterBackup(cluster, options)
-      ),
-    serverCommand("backups", "list the etcd backups of a cluster")
-      .addArgument(optionalCluster())
-      .option("--deleted", "list the backups of deleted clusters, which can still be restored")
-      .action(async (cluster, options) =>
-        options.deleted
-          ? (await import("./deleted_backups.ts")).runDeletedBackups(cluster, options)
-          : (await import("./backup.ts")).runClusterBackups(cluster, options)
-      ),
     recoveryCommand("restore", "restore etcd from a backup; shows the plan and asks first")
       .argument("<backup>", 'backup name, or "latest"')
       .option(
@@ -196,9 +204,13 @@ function etcdCommands(): CommandUnknownOpts[] {
 }
 
 function rotateCommand(): CommandUnknownOpts {
-  return onCluster("rotate", "rotate the Talos CA or the Kubernetes CA of a cluster")
+  return waitingCommand("rotate", "rotate the Talos CA or the Kubernetes CA of a cluster", {
+    wait: true,
+    until: "the CA is rotated",
+    timeout: "none",
+  })
+    .argument("<cluster>", "cluster name")
     .argument("<ca>", "talos-ca or kubernetes-ca")
-    .option("--no-wait", "start the CA rotation and return without waiting for it")
     .addOption(yesOption())
     .action(async (cluster, ca, options) =>
       (await import("./rotate.ts")).runClusterRotate(cluster, ca, options)
@@ -208,25 +220,28 @@ function rotateCommand(): CommandUnknownOpts {
 /** The command `cluster`. */
 export function clusterCommand(): CommandUnknownOpts {
   return commandGroup("cluster", "manage clusters", [
-    listCommand("list all clusters")
-      .action(async (options) => (await import("./list.ts")).runClusterList(options)),
-    statusCommand(),
-    ...lifecycleCommands(),
-    adoptCommand(),
-    upgradeCommand(),
-    channelCommand(),
-    releaseCommand(),
-    manifestsCommand(),
-    imagesCommand(),
-    contractCommand(),
-    lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
-    lockCommand("unlock", "allow changes to a locked cluster again"),
-    protectCommand("protect", "turn on deletion protection, which allows all other changes"),
-    protectCommand("unprotect", "turn off deletion protection"),
-    ...maintenanceCommands(),
-    ...disruptionCommands(),
-    ...etcdCommands(),
-    rotateCommand(),
-    ...handoverCommands(),
-  ]);
+    ...underHeading("Inspect", [
+      listCommand("list clusters")
+        .addOption(selectorOption())
+        .action(async (options) => (await import("./list.ts")).runClusterList(options)),
+      withWaitDuration(statusCommand(), "--timeout=0"),
+    ]),
+    ...underHeading("Create and change", [...lifecycleCommands(), labelCommand(), rotateCommand()]),
+    ...underHeading("Upgrade", [
+      withWaitDuration(upgradeCommand(), "--no-wait"),
+      channelCommand(),
+      manifestsCommand(),
+      imagesCommand(),
+      contractCommand(),
+    ]),
+    ...underHeading("Control disruptions", [...maintenanceCommands(), ...disruptionCommands()]),
+    ...underHeading("Guard against mistakes", [
+      lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
+      lockCommand("unlock", "allow changes to a locked cluster again"),
+      protectCommand("protect", "turn on deletion protection, which allows all other changes"),
+      protectCommand("unprotect", "turn off deletion protection"),
+    ]),
+    ...underHeading("Recover", [...etcdCommands(), releaseCommand()]),
+    ...underHeading("Move in and out", [adoptCommand(), ...handoverCommands()]),
+  ], [createBackupCommand("backup"), listBackupsCommand("backups")]);
 }

@@ -15,6 +15,8 @@ import { withState } from "../connect.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getCluster } from "./list.ts";
+import { type OutputOptions, requireText } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 function readContract(text: string): string {
   const release = parseRelease(text.trim());
@@ -27,9 +29,10 @@ function readContract(text: string): string {
 /** Prints the contract. With `--to`, previews the change and applies it. */
 export async function runClusterContract(
   name: string,
-  options: ReviewOptions & { readonly to?: string },
+  options: ReviewOptions & OutputOptions & { readonly to?: string },
 ): Promise<void> {
   const wanted = options.to === undefined ? undefined : readContract(options.to);
+  if (wanted !== undefined) requireText(options.output, "--to");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const cluster = await findResource(state, Cluster, id);
@@ -41,7 +44,11 @@ export async function runClusterContract(
       );
     }
     const origin = pinned.initialVersion && ` (raised from ${pinned.initialVersion})`;
-    writeOutput(`Cluster ${id} has the version contract ${pinned.version}${origin}\n`);
+    print(options.output, {
+      cluster: id,
+      contract: pinned.version,
+      raisedFrom: pinned.initialVersion,
+    }, () => `Cluster ${id} has the version contract ${pinned.version}${origin}\n`);
     if (wanted === undefined || wanted === pinned.version) return;
     const annotations = { ...cluster.metadata.annotations, [SETTINGS.contract.key]: wanted };
     const draft = draftOf(Cluster, cluster.metadata, { spec: cluster.spec, annotations });

@@ -17,9 +17,10 @@ import { writeOutput } from "../../output_write.ts";
 import { withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { buildTemplate, readClusterRequest, type TemplateOptions } from "./create_template.ts";
-import { followProgress, type WaitOptions } from "./progress.ts";
+import { followProgress } from "./progress.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 interface CreateOptions extends TemplateOptions, ReviewOptions, WaitOptions {
   readonly output?: "template";
@@ -76,7 +77,7 @@ async function printTemplate(state: State, name: string, text: string): Promise<
 /** Creates a cluster in one checked write, and follows it until it is ready. */
 export async function runClusterCreate(word: string, options: CreateOptions): Promise<void> {
   const name = word.trim();
-  const timeoutMs = readWait("--timeout", options.timeout);
+  const timeoutMs = readTimeout(options.timeout);
   const request = readClusterRequest(options);
   await withState(options, async (state, channel) => {
     if (!options.output && await findResource(state, Cluster, name)) throw alreadyExists(name);

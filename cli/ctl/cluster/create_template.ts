@@ -19,6 +19,7 @@ import { checkPatchText } from "../patch/write.ts";
 import { readCount, readList, readSeconds } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
 import { chooseVersions, claimNamed, listFree, pickFree, readInventory } from "./free_machines.ts";
+import { readClusterLabels } from "./label.ts";
 
 /** The options that describe a new cluster. */
 export interface TemplateOptions {
@@ -28,6 +29,7 @@ export interface TemplateOptions {
   readonly class?: string;
   readonly controlPlaneSelector?: string;
   readonly controlPlaneClass?: string;
+  readonly label?: readonly string[];
   readonly talos?: string;
   readonly kubernetes?: string;
   readonly patch?: readonly string[];
@@ -58,6 +60,7 @@ export interface ClusterRequest
   readonly patches: readonly PatchItem[];
   readonly extensions: readonly string[];
   readonly backupInterval: string | undefined;
+  readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 }
 
@@ -83,6 +86,13 @@ function readMachines(option: string, values: readonly string[] | undefined, lea
   return names.length < 2 && /^[-+]?\d+$/.test(first)
     ? { names: [], count: readCount(option, first, least) }
     : { names, count: 0 };
+}
+
+function readLabels(words: readonly string[] = []): Record<string, string> {
+  return Object.fromEntries([...readClusterLabels(words)].map(([key, value]) => {
+    if (value !== undefined) return [key, value];
+    throw usageError(`--label must be key=value or key: got "${key}-"`);
+  }));
 }
 
 /** Checks the options without a server. */
@@ -121,6 +131,7 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
     patches: readPatches("--patch", options.patch),
     extensions: [...new Set(readList(options.extension))],
     backupInterval: interval,
+    labels: readLabels(options.label),
     annotations: {
       ...(endpoint === undefined ? {} : { [SETTINGS.endpoint.key]: readEndpoint(endpoint) }),
       ...(issuer === undefined ? {} : { [SETTINGS.issuer.key]: issuer.trim() }),
@@ -152,7 +163,7 @@ export async function buildTemplate(
   name: string,
   request: ClusterRequest,
 ): Promise<TemplateDocument[]> {
-  const { roles, patches, extensions, annotations, backupInterval: interval } = request;
+  const { roles, patches, extensions, labels, annotations, backupInterval: interval } = request;
   const [inventory, taken] = [await readInventory({ state, channel }), new Set<string>()];
   const named = await Promise.all(roles.map(({ names }) => resolveMachines(state, names)));
   claimNamed(inventory, named.flat(), taken);
@@ -182,6 +193,7 @@ export async function buildTemplate(
   return [{
     kind: "Cluster",
     name,
+    ...(Object.keys(labels).length === 0 ? {} : { labels }),
     ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
     talos: { version: `v${talos}` },
     kubernetes: { version: `v${kubernetes}` },

@@ -9,16 +9,17 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { withState } from "../connect.ts";
 import { deleteChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
-import { followProgress, type WaitOptions } from "./progress.ts";
+import { followProgress } from "./progress.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 /** Deletes a cluster and follows its machines. A deletion that has started is only followed. */
 export async function runClusterDelete(
   word: string,
   options: ReviewOptions & WaitOptions,
 ): Promise<void> {
-  const timeoutMs = readWait("--timeout", options.timeout);
+  const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, word);
     if ((await findResource(state, Cluster, id))?.metadata.phase === "running") {

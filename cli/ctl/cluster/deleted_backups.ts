@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster backups --deleted`. @module */
+/** `batuta ctl backup list --deleted`. @module */
 
 import { oneLine } from "../../../base/words.ts";
 import { instantMs } from "../../../cosi/resource.ts";
@@ -11,11 +11,13 @@ import { printTime } from "../../../resources/maintenance/hold.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { createTable } from "../output/table.ts";
+import { formatData } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
 /** Lists the backups of all deleted clusters, or of those that had this name. */
 export async function runDeletedBackups(
   name: string | undefined,
-  options: ConnectOptions,
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   await withState(options, async (state) => {
     const clusters = (await findResources(state, DeletedCluster))
@@ -24,17 +26,18 @@ export async function runDeletedBackups(
       if (error !== "") console.error(`${cluster}: ${oneLine(error)}`);
     }
     const rows = clusters.flatMap(({ metadata, spec }) =>
-      spec.backups.map(({ snapshot, createdAt }) => [
-        spec.cluster,
-        metadata.id,
-        snapshot,
-        printTime(instantMs(createdAt)),
-        printTime(instantMs(spec.expires)),
-      ])
+      spec.backups.map(({ snapshot, createdAt }) => ({
+        cluster: spec.cluster,
+        uuid: metadata.id,
+        name: snapshot,
+        created: printTime(instantMs(createdAt)),
+        keptUntil: printTime(instantMs(spec.expires)),
+      }))
     );
+    if (isData(options.output)) return writeOutput(formatData(options.output, rows));
     if (rows.length === 0) return console.error("No backups of deleted clusters found.");
     const columns = ["CLUSTER", "UUID", "BACKUP", "CREATED", "KEPT UNTIL"];
-    writeOutput(createTable(columns, { bold: false }).render(rows));
+    writeOutput(createTable(columns, { bold: false }).render(rows.map(Object.values)));
     console.error(
       `To restore a backup, create a cluster with the annotation ${ANNOTATION_RESTORE_FROM}: UUID, ` +
         "and name the UUID and the backup in the bootstrapSpec of its control plane.",

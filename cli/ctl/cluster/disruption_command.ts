@@ -3,12 +3,17 @@
 /** Declares `batuta ctl cluster reboot` and `disruptions`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { serverCommand, timeoutOption, yesOption } from "../options.ts";
+import { readingCommand, yesOption } from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
 
 /** The commands that take the machines of a cluster down, and that limit this. */
 export function disruptionCommands(): CommandUnknownOpts[] {
   return [
-    serverCommand("reboot", "drain and reboot the machines of a cluster in turn")
+    waitingCommand("reboot", "drain and reboot the machines of a cluster in turn", {
+      wait: true,
+      until: "all machines are ready again",
+      timeout: "6h",
+    })
       .argument("<cluster>", "cluster name")
       .option("--set <name>", "reboot only the machines of this machine set")
       .option("--power-cycle", "reboot through the firmware instead of kexec")
@@ -17,13 +22,11 @@ export function disruptionCommands(): CommandUnknownOpts[] {
         new Option("--cancel", "withdraw the reboots that have not finished")
           .conflicts(["powerCycle", "now"]),
       )
-      .option("--no-wait", "request the reboots and return without waiting for them")
-      .addOption(timeoutOption("6h"))
       .addOption(yesOption())
       .action(async (cluster, options) =>
         (await import("./reboot.ts")).runClusterReboot(cluster, options)
       ),
-    serverCommand(
+    readingCommand(
       "disruptions",
       'show or set the disruption budget, health checks and drains of a cluster; "default" resets a setting',
     )

@@ -2,10 +2,8 @@
 
 /** `batuta ctl cluster disruptions`: shows or sets how a cluster's machines are taken down. @module */
 
-import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
 import { oneLine } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import {
@@ -23,11 +21,12 @@ import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
+import { print } from "../output/print.ts";
+import type { Format, OutputOptions } from "../output/formats.ts";
 
 /** The setting of each option, and whether the case of its value matters. */
 const OPTIONS = [
@@ -40,7 +39,10 @@ const OPTIONS = [
   ["rebootMode", SETTINGS.rebootMode, false],
 ] as const;
 
-type Options = ConnectOptions & { readonly [N in (typeof OPTIONS)[number][0]]?: string };
+type Options =
+  & ConnectOptions
+  & OutputOptions
+  & { readonly [N in (typeof OPTIONS)[number][0]]?: string };
 
 /** Stores the settings that are given, which the server validates, and prints all of them. */
 export async function runClusterDisruptions(name: string, options: Options): Promise<void> {
@@ -59,17 +61,11 @@ export async function runClusterDisruptions(name: string, options: Options): Pro
       await warnOfOwners(channel, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
       await replaceResource(state, Cluster, cluster, content);
     });
-    writeOutput((await describe(state, id)).map((line) => `${line}\n`).join(""));
+    await show(state, id, options.output);
   });
 }
 
-async function readCluster(state: State, id: string): Promise<Resource<typeof Cluster>> {
-  const cluster = await findResource(state, Cluster, id);
-  if (cluster === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
-  return cluster;
-}
-
-async function describe(state: State, id: string): Promise<string[]> {
+async function show(state: State, id: string, format: Format): Promise<void> {
   const { metadata } = await readCluster(state, id);
   const settings = settingsOf(metadata);
   const policy = await findResource(state, RiskPolicy, RISK_POLICY_ID);
@@ -89,24 +85,41 @@ async function describe(state: State, id: string): Promise<string[]> {
   const budget = maxUnavailable === Infinity
     ? "as many as the machine sets allow"
     : `${maxUnavailable}${isDefault ? ", unless a machine set allows more" : ""}`;
-  const checks = [settings.healthChecks, ...jobs.map((job) => `Job ${job.metadata.id}`)];
-  const rows: readonly (readonly [string, string | undefined])[] = [
+  const data = {
+    cluster: id,
+    maxUnavailable: maxUnavailable === Infinity ? null : maxUnavailable,
+    failureDomain: failureDomain ?? "",
+    healthChecks: settings.healthChecks ?? "",
+    healthCheckJobs: jobs.map((job) => job.metadata.id),
+    drain: drainModeOf(settings, policy),
+    drainPodSelector: settings.drainPodSelector ?? "",
+    drainTimeoutSeconds: settings.drainTimeoutMs / 1000,
+    rebootMode: settings.rebootMode ?? "default",
+    down: grants.map(({ machine, purpose }) => (
+      { machine, purpose: DisruptionPurpose[purpose]?.toLowerCase() }
+    )),
+    waiting: waits.map(({ machine, reason }) => ({ machine, reason })),
+  };
+  const checks = [data.healthChecks, ...data.healthCheckJobs.map((job) => `Job ${job}`)];
+  const rows: readonly (readonly [string, string])[] = [
     ["Max unavailable", budget],
-    ["Failure domain", failureDomain],
+    ["Failure domain", data.failureDomain],
     ["Health checks", checks.filter(Boolean).join(", ") || "none"],
-    ["Drain", drainModeOf(settings, policy)],
-    ["Pod selector", settings.drainPodSelector],
+    ["Drain", data.drain],
+    ["Pod selector", data.drainPodSelector],
     [
       "Drain timeout",
       metadata.annotations[SETTINGS.drainTimeoutMs.key] ?? SETTINGS.drainTimeoutMs.fallback,
     ],
-    ["Reboot mode", settings.rebootMode ?? "default"],
-    ...grants.map(({ machine, purpose }) =>
-      ["Down", names.inText(`${machine}: ${DisruptionPurpose[purpose]?.toLowerCase()}`)] as const
+    ["Reboot mode", data.rebootMode],
+    ...data.down.map(({ machine, purpose }) =>
+      ["Down", names.inText(`${machine}: ${purpose}`)] as const
     ),
     ...waits.map(({ machine, reason }) =>
       ["Waiting", names.inText(`${machine}: ${reason}`)] as const
     ),
   ];
-  return rows.flatMap(([label, value]) => value ? `${label}:`.padEnd(17) + oneLine(value) : []);
+  const lines = rows.filter(([, value]) => value !== "")
+    .map(([label, value]) => `${`${label}:`.padEnd(17)}${oneLine(value)}\n`);
+  print(format, data, () => lines.join(""));
 }

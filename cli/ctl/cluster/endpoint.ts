@@ -16,6 +16,8 @@ import { withState } from "../connect.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getCluster } from "./list.ts";
+import { type OutputOptions, requireText } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 /** Reads a URL, or an address or host name with an optional port, which defaults to 6443. */
 export function readEndpoint(input: string): string {
@@ -37,9 +39,10 @@ function templateLines(annotations: Readonly<Record<string, string>>): string {
 export async function runClusterEndpoint(
   name: string,
   url: string | undefined,
-  options: ReviewOptions,
+  options: ReviewOptions & OutputOptions,
 ): Promise<void> {
   const wanted = url === undefined || /^\s*server\s*$/i.test(url) ? undefined : readEndpoint(url);
+  if (url !== undefined) requireText(options.output, "the URL");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const cluster = await findResource(state, Cluster, id);
@@ -50,8 +53,11 @@ export async function runClusterEndpoint(
     const { metadata, spec } = cluster;
     if (url === undefined) {
       const { endpoint, issuer, formerEndpoints } = addressOf(metadata.annotations, balancer);
-      return writeOutput(
-        `Endpoint: ${endpoint}${endpoint === balancer ? " (the server's load balancer)" : ""}\n` +
+      return print(
+        options.output,
+        { cluster: id, endpoint, issuer, formerEndpoints, loadBalancer: balancer },
+        () =>
+          `Endpoint: ${endpoint}${endpoint === balancer ? " (the server's load balancer)" : ""}\n` +
           `Service account issuer: ${issuer}\n` +
           formerEndpoints.map((former) => `Former endpoint: ${former}\n`).join(""),
       );

@@ -21,8 +21,10 @@ export async function followCluster<T>(
   cluster: string,
   types: readonly ResourceType[],
   look: (view: LiveView, say: (line: string) => void) => T | undefined,
+  signal?: AbortSignal,
 ): Promise<T> {
   const stop = new AbortController();
+  signal?.addEventListener("abort", () => stop.abort());
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   let said = "";
   const say = (line: string): void => {

@@ -7,13 +7,14 @@ import { collect } from "../../repeated_option.ts";
 import {
   acceptRiskOption,
   dryRunOption,
+  readingCommand,
   serverCommand,
-  timeoutOption,
   yesOption,
 } from "../options.ts";
+import { timeoutOption } from "../wait_options.ts";
 
 function endpointCommand(): CommandUnknownOpts {
-  return serverCommand(
+  return readingCommand(
     "endpoint",
     "show or change the control plane endpoint; tokens and kubeconfigs stay valid",
   )

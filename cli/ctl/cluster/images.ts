@@ -15,11 +15,12 @@ import {
 } from "../../../resources/cluster/image_sources.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { FeaturesConfig } from "../../../resources/system/features_config.ts";
-import { writeOutput } from "../../output_write.ts";
 import { withState } from "../connect.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getCluster } from "./list.ts";
+import { isData, type OutputOptions, requireText } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 function settingsOf(sources: ClusterSources): Record<string, string> {
   return {
@@ -34,6 +35,11 @@ function settingsOf(sources: ClusterSources): Record<string, string> {
   };
 }
 
+function dataOf(sources: ClusterSources) {
+  const { distribution, factory, installerImage, kubernetesRegistry, discoveryEndpoint } = sources;
+  return { distribution, factory, installerImage, kubernetesRegistry, discoveryEndpoint };
+}
+
 function formatComparison(pinned: ClusterSources, offered: ClusterSources): string {
   const ofServer = settingsOf(offered);
   return Object.entries(settingsOf(pinned)).map(([name, value]) => {
@@ -45,8 +51,10 @@ function formatComparison(pinned: ClusterSources, offered: ClusterSources): stri
 /** Prints the sources. With `--update`, previews the move and applies it. */
 export async function runClusterImages(
   name: string,
-  options: ReviewOptions & { readonly update?: boolean },
+  options: ReviewOptions & OutputOptions & { readonly update?: boolean },
 ): Promise<void> {
+  const { output } = options;
+  if (options.update || options.dryRun) requireText(output, "--update and --dry-run");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const cluster = await findResource(state, Cluster, id);
@@ -58,8 +66,11 @@ export async function runClusterImages(
         `Cluster "${id}" has no image sources yet: run "${sh`batuta ctl explain cluster ${id}`}"`,
       );
     }
-    writeOutput(formatComparison(pinned, offered));
-    if (isSameSources(pinned, offered)) return console.log("The cluster uses the server's sources");
+    const upToDate = isSameSources(pinned, offered);
+    const data = { cluster: id, upToDate, current: dataOf(pinned), server: dataOf(offered) };
+    print(output, data, () => formatComparison(pinned, offered));
+    if (isData(output)) return;
+    if (upToDate) return console.log("The cluster uses the server's sources");
     if (!options.update && !options.dryRun) {
       return console.log(
         `To use the server's sources: ${sh`batuta ctl cluster images ${id} --update`}`,

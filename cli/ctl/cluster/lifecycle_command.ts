@@ -4,27 +4,20 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import {
-  acceptRiskOption,
-  dryRunOption,
-  serverCommand,
-  timeoutOption,
-  yesOption,
-} from "../options.ts";
+import { acceptRiskOption, dryRunOption, yesOption } from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
 
-function operation(name: string, description: string) {
-  return serverCommand(name, description)
+function operation(name: string, description: string, until: string) {
+  return waitingCommand(name, description, { wait: true, until, timeout: "30m" })
     .addOption(dryRunOption())
     .addOption(acceptRiskOption())
-    .addOption(yesOption())
-    .option("--no-wait", "start the operation and return without waiting for it")
-    .addOption(timeoutOption("30m"));
+    .addOption(yesOption());
 }
 
 const MACHINES_HELP = "a number, or comma-separated hostnames or UUIDs";
 
 function createCommand(): CommandUnknownOpts {
-  return operation("create", "create a cluster and wait until it is ready")
+  return operation("create", "create a cluster and wait until it is ready", "the cluster is ready")
     .argument("<name>", "name of the new cluster")
     .option("--control-planes <machines>", `${MACHINES_HELP} (default: 1)`, collect)
     .option("--workers <machines>", `${MACHINES_HELP} (default: 0)`, collect)
@@ -38,6 +31,7 @@ function createCommand(): CommandUnknownOpts {
         .conflicts("controlPlaneClass"),
     )
     .option("--control-plane-class <name>", "a different machine class for the control planes")
+    .option("--label <key=value>", "label of the cluster; repeatable", collect)
     .option("--talos <version>", "Talos version (default: the version that the machines run)")
     .option("--kubernetes <version>", "Kubernetes version (default: the newest supported)")
     .option(
@@ -76,7 +70,11 @@ function machinesOption<Flags extends string>(flags: Flags, description: string)
 }
 
 function scaleCommand(): CommandUnknownOpts {
-  return operation("scale", "add machines to a cluster, or remove and wipe them")
+  return operation(
+    "scale",
+    "add machines to a cluster, or remove and wipe them",
+    "the machines have joined or left",
+  )
     .argument("<cluster>", "cluster name")
     .option("--control-planes <count>", "new number of control planes")
     .option("--workers <count>", "new number of workers in the machine set")
@@ -97,7 +95,7 @@ export function lifecycleCommands(): CommandUnknownOpts[] {
   return [
     createCommand(),
     scaleCommand(),
-    operation("delete", "delete a cluster and wipe its machines")
+    operation("delete", "delete a cluster and wipe its machines", "the cluster is gone")
       .argument("<cluster>", "cluster name")
       .action(async (cluster, options) =>
         (await import("./delete.ts")).runClusterDelete(cluster, options)

@@ -5,23 +5,32 @@
 import { CodedError } from "../../../base/errors.ts";
 import { findNearest } from "../../../base/nearest.ts";
 import type { State } from "../../../cosi/state/state.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { findResource, findResources } from "../../../cosi/typed.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import type { Format } from "../resource/output.ts";
 import { printRows } from "../output/rows.ts";
 import { wordsOf } from "../../../base/words.ts";
+import type { OutputOptions } from "../output/formats.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { readSelection } from "../usage.ts";
 
-/** Prints one line for each cluster. */
-export async function runClusterList(
-  options: ConnectOptions & { readonly output: Format },
-): Promise<void> {
-  const statuses = await withState(options, (state) => findResources(state, ClusterStatus));
-  const rows = statuses.map(({ metadata, spec }) => ({
+/** Whether a label is one that users may set. */
+export function isUserLabel(key: string): boolean {
+  return !/^(?:omni\.sidero\.dev|batuta\.altlinux\.org)\//.test(key);
+}
+
+/** The labels without those of the server. */
+export function userLabelsOf(labels: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => isUserLabel(key)));
+}
+
+/** The row of a cluster in `cluster list`. Its status has a copy of its labels. */
+export function rowOf({ metadata, spec }: Resource<typeof ClusterStatus>) {
+  return {
     name: metadata.id,
     phase: wordsOf(Phase[spec.phase]).replace(" ", "-"),
     ready: spec.ready,
@@ -32,12 +41,31 @@ export async function runClusterList(
     kubernetes: spec.kubernetesVersion,
     available: spec.available,
     tainted: LABEL_TAINTED in metadata.labels,
-  }));
-  printRows(rows, options.output, {
+    labels: userLabelsOf(metadata.labels),
+  };
+}
+
+/** Prints one line for each cluster. */
+export async function runClusterList(
+  options: ConnectOptions & OutputOptions & { readonly selector?: string },
+): Promise<void> {
+  const selection = readSelection(options.selector);
+  const statuses = await withState(
+    options,
+    (state) => findResources(state, ClusterStatus, selection),
+  );
+  printRows(statuses.map(rowOf), options.output, {
     key: "name",
     wide: ["connected", "available", "tainted"],
     empty: "no clusters",
   });
+}
+
+/** Reads a cluster that {@linkcode getCluster} has found. */
+export async function readCluster(state: State, id: string): Promise<Resource<typeof Cluster>> {
+  const cluster = await findResource(state, Cluster, id);
+  if (cluster === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
+  return cluster;
 }
 
 /** Checks that the named cluster exists. Without a name, returns the only cluster. */

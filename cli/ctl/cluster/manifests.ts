@@ -9,31 +9,34 @@ import {
 import { createClient } from "../../../rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { oneLine } from "../../../base/words.ts";
+import { print } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
 /** Prints the differences, and applies them when asked. */
 export async function runClusterManifests(
   cluster: string,
-  options: ConnectOptions & { readonly apply?: boolean },
+  options: ConnectOptions & OutputOptions & { readonly apply?: boolean },
 ): Promise<void> {
   await withState(options, async (_state, channel) => {
     const replies = createClient(ManagementService, channel).kubernetesSyncManifests({
       dryRun: !options.apply,
     }, { metadata: { context: cluster } });
-    let changed = 0;
+    const say = (text: string) => isData(options.output) || console.log(text);
+    const changes = [];
     for await (const { responseType, path, diff, skipped } of replies) {
-      if (responseType === ResponseType.ROLLOUT) {
-        console.log(`waiting for the pods of ${oneLine(path)}`);
-      } else if (!skipped) {
-        changed++;
-        console.log(diff.replace(/[^\P{C}\n]/gu, "\ufffd"));
+      if (responseType === ResponseType.ROLLOUT) say(`waiting for the pods of ${oneLine(path)}`);
+      else if (!skipped) {
+        changes.push({ path, diff });
+        say(diff.replace(/[^\P{C}\n]/gu, "\ufffd"));
       }
     }
-    const objects = changed === 1 ? "1 object" : `${changed} objects`;
-    if (changed === 0) console.log("all bootstrap manifests are up to date");
-    else {console.log(
-        options.apply
-          ? `${objects} changed`
-          : `${objects} would change; add --apply to apply the changes`,
-      );}
+    const applied = options.apply ?? false;
+    const objects = changes.length === 1 ? "1 object" : `${changes.length} objects`;
+    const outcome = applied ? "changed" : "would change; add --apply to apply the changes";
+    print(
+      options.output,
+      { cluster, applied, changes },
+      () => changes.length ? `${objects} ${outcome}\n` : "all bootstrap manifests are up to date\n",
+    );
   });
 }

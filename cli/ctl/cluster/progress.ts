@@ -15,12 +15,6 @@ import { progressFrames, type Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
 
-/** The options `--no-wait` and `--timeout`. */
-export interface WaitOptions {
-  readonly wait: boolean;
-  readonly timeout: string;
-}
-
 /** The end of an operation. A scaling does not wait for the sets and machines that it left alone. */
 type Goal =
   | { readonly state: "ready" | "deleted" }

@@ -2,14 +2,13 @@
 
 /** `batuta ctl cluster protect` and `unprotect`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { draftOf, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { draftOf, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
 
 /** Turns the deletion protection of a cluster on or off. */
 export async function runClusterProtect(
@@ -20,8 +19,7 @@ export async function runClusterProtect(
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     await retryOnConflict(async () => {
-      const stored = await findResource(state, Cluster, id);
-      if (stored === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
+      const stored = await readCluster(state, id);
       const { metadata, spec } = stored;
       const value = String(isProtected);
       if (metadata.annotations[SETTINGS.deletionProtection.key] === value) return;

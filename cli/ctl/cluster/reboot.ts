@@ -19,7 +19,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { followRequests, isRebootOver } from "../machine/drain.ts";
 import { readHostNames } from "../machine/name.ts";
 import { readBootId } from "../machine/power.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
 
 interface RebootOptions extends ConnectOptions, ConfirmOptions {
@@ -33,7 +33,7 @@ interface RebootOptions extends ConnectOptions, ConfirmOptions {
 
 /** Requests a reboot of every machine that is not locked, and follows the reboots. */
 export async function runClusterReboot(name: string, options: RebootOptions): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   const { powerCycle = false, now = false } = options;
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, name);
@@ -74,8 +74,11 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
     const request = { rolling: true, powerCycle, now };
     // Nothing is requested unless every machine can be rebooted.
     const boots = new Map<string, string>();
+    const effectOf = new Map<string, string>();
     for (const machine of ids) {
-      if (!(await operations.reboot({ ...request, machine, dryRun: true })).isQueued) {
+      const plan = await operations.reboot({ ...request, machine, dryRun: true });
+      effectOf.set(machine, oneLine(plan.effects.join("; ")));
+      if (!plan.isQueued) {
         throw new CodedError(
           "unimplemented",
           "Cannot do a rolling reboot: the server is too old; upgrade it",
@@ -83,12 +86,11 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
       }
       if (options.wait) boots.set(machine, await readBootId(machines, machine));
     }
-    confirm({
-      effects: [`Drains and reboots ${listed(ids)}, within the disruption budget.`],
-      question: `Reboot cluster ${cluster}?`,
-    }, options);
+    const effects = [...Map.groupBy(ids, (id) => effectOf.get(id))]
+      .map(([effect, some]) => `${some.length > 1 ? "each of " : ""}${listed(some)}: ${effect}`);
+    confirm({ effects, question: `Reboot cluster ${cluster}?` }, options);
     for (const machine of ids) await operations.reboot({ ...request, machine });
-    console.log(`rebooting in turn: ${listed(ids)}`);
+    for (const effect of effects) console.log(effect);
     const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
     if (locked.length > 0) console.log(`locked, and not rebooted: ${listed(locked)}`);
     if (!options.wait) return;

@@ -87,7 +87,7 @@ async function resolveBackup(state: State, cluster: string, word: string): Promi
     "notFound",
     `Cluster "${cluster}" has no backup ${
       JSON.stringify(word)
-    }: see "${sh`batuta ctl cluster backups ${cluster}`}"`,
+    }: see "${sh`batuta ctl backup list ${cluster}`}"`,
   );
 }
 

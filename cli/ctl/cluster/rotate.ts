@@ -12,6 +12,9 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { usageError } from "../../usage.ts";
+import { withTimeout } from "../live_view.ts";
+import { readTimeout } from "../usage.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 const CAS = [
   {
@@ -35,8 +38,9 @@ const CAS = [
 export async function runClusterRotate(
   word: string,
   which: string,
-  options: ConnectOptions & ConfirmOptions & { readonly wait?: boolean },
+  options: ConnectOptions & ConfirmOptions & WaitOptions,
 ): Promise<void> {
+  const timeoutMs = readTimeout(options.timeout);
   const ca = CAS.find(({ words }) => words.test(which.trim()));
   if (ca === undefined) {
     throw usageError(
@@ -57,12 +61,17 @@ export async function runClusterRotate(
         annotations: { timestamp: new Date().toISOString() },
       });
     }
-    if (options.wait === false) return console.log(`CA rotation of ${id} requested`);
-    await followCluster(state, id, [ClusterSecretsRotationStatus], (view, say) => {
-      const { metadata, spec } = view(ClusterSecretsRotationStatus).get(id) ?? {};
-      if (spec?.step) say(`${spec.status}: ${spec.step}`);
-      return spec?.status === "" && metadata?.version !== before?.metadata.version || undefined;
-    });
+    if (!options.wait) return console.log(`CA rotation of ${id} requested`);
+    await withTimeout(
+      timeoutMs,
+      "The CA rotation",
+      (signal) =>
+        followCluster(state, id, [ClusterSecretsRotationStatus], (view, say) => {
+          const { metadata, spec } = view(ClusterSecretsRotationStatus).get(id) ?? {};
+          if (spec?.step) say(`${spec.status}: ${spec.step}`);
+          return spec?.status === "" && metadata?.version !== before?.metadata.version || undefined;
+        }, signal),
+    );
     console.log(`CA rotated; ${ca.after}`);
   });
 }

@@ -15,12 +15,13 @@ import type { Server } from "../answers.ts";
 import { withState } from "../connect.ts";
 import { resolveMachines, withNamedMachines } from "../machine/name.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { readCount, readList, readWait } from "../usage.ts";
+import { readCount, readList, readTimeout } from "../usage.ts";
 import { readInventory } from "./free_machines.ts";
 import { getCluster } from "./list.ts";
-import { followProgress, type WaitOptions } from "./progress.ts";
+import { followProgress } from "./progress.ts";
 import { type ClusterFacts, planScaling } from "./scale_plan.ts";
 import { listSets } from "./sets.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 interface ScaleOptions extends ReviewOptions, WaitOptions {
   readonly controlPlanes?: string;
@@ -62,7 +63,7 @@ function untouchedBy(changes: readonly Change[], { sets, nodes }: ClusterFacts):
 
 /** Changes the size of machine sets, or adds and removes named machines, and follows the cluster. */
 export async function runClusterScale(word: string, options: ScaleOptions): Promise<void> {
-  const timeoutMs = readWait("--timeout", options.timeout);
+  const timeoutMs = readTimeout(options.timeout);
   const [add, remove] = [readList(options.add), readList(options.remove)];
   const sizeOf = (option: string, text: string | undefined, least: number) =>
     text === undefined ? undefined : readCount(option, text, least);

@@ -2,51 +2,98 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
-import { oneLine } from "../../../base/words.ts";
+import { oneLine, wordsOf } from "../../../base/words.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { StatusNode } from "../../../proto/gen/batuta/progress_pb.ts";
+import {
+  type ClusterProgress,
+  RolloutBlocker_Kind as Blocker,
+  type StatusNode,
+} from "../../../proto/gen/batuta/progress_pb.ts";
 import { terminalCode, writeOutput } from "../../output_write.ts";
 import { progressFrames } from "../answers.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, rowOf } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
+import { acrossRestarts } from "../live_view.ts";
+import { readHostNames } from "../machine/name.ts";
+import { findResource, newMetadata } from "../../../cosi/typed.ts";
+import { create } from "@bufbuild/protobuf";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { formatData, formatItem, timeOrNull } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
-interface StatusOptions extends ConnectOptions {
+/** The options of `cluster status`. */
+export interface StatusOptions extends ConnectOptions, OutputOptions {
   readonly watch?: boolean;
-  readonly wait?: string;
+  readonly wait: boolean | undefined;
+  readonly timeout: string;
 }
 
 /**
  * Prints the status of a cluster. Keeps updating it indefinitely with `watch`, or until its rollout
- * is complete on a terminal or with `wait`. Otherwise prints it once.
+ * is complete with `wait` or as text on a terminal. Otherwise prints it once.
  */
 export async function runClusterStatus(
   word: string | undefined,
   options: StatusOptions,
 ): Promise<void> {
-  const { watch = false, wait } = options;
-  const untilMs = wait === undefined ? Infinity : Date.now() + readWait("--wait", wait);
+  const { watch = false, wait, timeout, output } = options;
+  const untilMs = wait ? Date.now() + readTimeout(timeout) : Infinity;
   const isTerminal = Deno.stdout.isTerminal();
-  const isLive = watch || wait !== undefined || isTerminal;
+  const isLive = watch || (wait ?? (isTerminal && !isData(output)));
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const show = isTerminal ? createRedrawing() : createAppending();
+    let printed = "";
     for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
       const { phase, blockers: [blocker], tree } = view;
       const isGone = phase === "";
       const isDone = !isLive || !watch && blocker === undefined;
       const isLast = isDone || isGone || Date.now() >= untilMs;
-      if (tree && (isChanged || isLast)) show((isBrief) => draw(tree, isBrief), isLast);
+      if (!isData(output)) {
+        if (tree && (isChanged || isLast)) show((isBrief) => draw(tree, isBrief), isLast);
+      } else if (!isGone && (watch ? isChanged : isLast)) {
+        const data = await describe(acrossRestarts(state, untilMs), cluster, view);
+        const text = (watch ? formatItem : formatData)(output, data);
+        if (text !== printed) writeOutput(printed = text);
+      }
       if (!isLast) continue;
-      if (isDone || wait === undefined) return;
+      if (isDone || !wait) return;
       if (isGone) throw new CodedError("notFound", `Cluster "${cluster}" was removed`);
       const cause = blocker ? `: ${blocker.message}` : "";
       throw new CodedError(
         "deadlineExceeded",
-        `Cluster "${cluster}" is not ready after ${wait}${cause}`,
+        `Cluster "${cluster}" is not ready after ${timeout}${cause}`,
       );
     }
   });
+}
+
+/** The fields of `cluster list`, and the progress. */
+async function describe(state: State, id: string, progress: ClusterProgress) {
+  const { blockers, operations, tree } = progress;
+  // A new cluster has no status for a moment.
+  const status = await findResource(state, ClusterStatus, id) ??
+    { metadata: newMetadata(ClusterStatus, id), spec: create(ClusterStatus.schema) };
+  const machines = tree?.parts.flatMap(({ parts }) => parts).filter(({ id }) => id !== "") ?? [];
+  const names = await readHostNames(state);
+  return {
+    ...rowOf(status),
+    rolledOut: blockers.length === 0,
+    blockers: blockers.map(({ kind, id, message, isFailure }) => (
+      { kind: wordsOf(Blocker[kind]).replaceAll(" ", "-"), id, message, failed: isFailure }
+    )),
+    operations: operations.map(({ kind, summary, startedMs, steps }) => ({
+      kind,
+      summary,
+      started: timeOrNull(startedMs),
+      steps: steps.map(({ label, state, passed, total }) => ({ label, state, passed, total })),
+    })),
+    nodes: machines.map(({ id, stage, reasons }) => (
+      { name: names.inText(id), uuid: id, stage, reasons }
+    )),
+  };
 }
 
 /** The lines of the tree; `isBrief` leaves out the idle machines. */

@@ -36,12 +36,12 @@ import { renderLogs, renderPlan } from "./upgrade_view.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { firstFrame, liveFrames } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
-interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions {
+interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
   readonly dryRun?: boolean;
-  readonly wait?: string;
 }
 
 /** A failure must last this long to count, because `--retry` takes a moment to clear the old one. */
@@ -49,7 +49,7 @@ const FAILED_MS = 3_000;
 
 /** Shows the plan, writes the versions, and follows until the upgrade has ended or stopped. */
 export async function runClusterUpgrade(word: string, options: UpgradeOptions): Promise<void> {
-  const waitMs = options.wait === undefined ? Infinity : readWait("--wait", options.wait);
+  const waitMs = readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, word);
     let wanted: Versions | undefined;
@@ -75,7 +75,7 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
       wanted = next.spec;
       break;
     }
-    if (waitMs > 0 && wanted) await follow({ state, channel }, id, wanted, Date.now() + waitMs);
+    if (options.wait && wanted) await follow({ state, channel }, id, wanted, Date.now() + waitMs);
   });
 }
 
@@ -86,7 +86,7 @@ async function refuseManaged(server: Server, id: string): Promise<void> {
   throw new CodedError(
     "failedPrecondition",
     `Cannot change the versions of cluster "${id}": the git source "${activeSource}" manages it and would set them back; ` +
-      `change them in its repository, or first run "${sh`batuta ctl source suspend ${activeSource}`}"`,
+      `change them in its repository, or first run "${sh`batuta ctl source pause ${activeSource}`}"`,
   );
 }
 

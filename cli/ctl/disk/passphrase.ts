@@ -11,16 +11,18 @@ import {
   unseal,
 } from "../../../resources/encryption/sealed_key.ts";
 import { readText } from "../../input_file.ts";
-import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
+import { print } from "../output/print.ts";
+import type { Format } from "../output/formats.ts";
 
 /** Prints the passphrase. In a pipe it has no line break, which `cryptsetup` would read as a part. */
-export function runPassphrase(tokenPath: string, keyPath: string): void {
+export function runPassphrase(tokenPath: string, keyPath: string, format: Format): void {
   if (tokenPath === "-" && (keyPath === "-" || Deno.stdin.isTerminal())) {
     throw usageError('pipe "cryptsetup token export --token-id 0 PARTITION" in, or name a file');
   }
   const keys = parseRecoveryKeys(readText(keyPath), keyPath);
-  writeOutput(passphraseOf(readText(tokenPath), keys) + (Deno.stdout.isTerminal() ? "\n" : ""));
+  const passphrase = passphraseOf(readText(tokenPath), keys);
+  print(format, { passphrase }, () => passphrase + (Deno.stdout.isTerminal() ? "\n" : ""));
 }
 
 /**

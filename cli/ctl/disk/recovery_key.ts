@@ -4,14 +4,22 @@
 
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
 import { createClient } from "../../../rpc/client.ts";
-import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** Prints the key in the format of a recovery key file. */
-export async function runRecoveryKey(cluster: string, options: ConnectOptions): Promise<void> {
+export async function runRecoveryKey(
+  cluster: string,
+  options: ConnectOptions & OutputOptions,
+): Promise<void> {
   const { recoveryKey } = await withState(
     options,
     (_, channel) => createClient(DiskEncryptionService, channel).getRecoveryKey({ cluster }),
   );
-  writeOutput(`# Unlocks the disks of cluster ${JSON.stringify(cluster)}.\n${recoveryKey}\n`);
+  print(
+    options.output,
+    { cluster, recoveryKey },
+    () => `# Unlocks the disks of cluster ${JSON.stringify(cluster)}.\n${recoveryKey}\n`,
+  );
 }

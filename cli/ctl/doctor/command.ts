@@ -2,19 +2,14 @@
 
 /** Declares `batuta ctl doctor`. @module */
 
-import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { serverCommand } from "../options.ts";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { readingCommand } from "../options.ts";
 
 /** The command `doctor`. */
 export function doctorCommand(): CommandUnknownOpts {
-  return serverCommand(
+  return readingCommand(
     "doctor",
     "audit the server and its clusters, and print the fix of each finding; exits with 1 if one is serious",
   )
-    .addOption(
-      new Option("-o, --output <format>", "output format").choices(["text", "json"]).default(
-        "text",
-      ),
-    )
     .action(async (options) => (await import("./doctor.ts")).runDoctor(options));
 }

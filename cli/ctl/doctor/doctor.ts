@@ -5,26 +5,27 @@
 import { oneLine } from "../../../base/words.ts";
 import { type Diagnosis, ViewService } from "../../../proto/gen/batuta/view_pb.ts";
 import { createClient } from "../../../rpc/client.ts";
-import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** Sets the exit code to 1 if a finding is serious. */
 export async function runDoctor(
-  options: ConnectOptions & { readonly output: string },
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   const diagnosis = await withState(
     options,
     (_state, channel) => createClient(ViewService, channel).diagnose({}),
   );
-  writeOutput(`${options.output === "json" ? renderJson(diagnosis) : renderText(diagnosis)}\n`);
+  print(options.output, dataOf(diagnosis), () => `${renderText(diagnosis)}\n`);
   if (diagnosis.findings.some(({ isSerious }) => isSerious)) Deno.exitCode = 1;
 }
 
-function renderJson({ findings, skipped }: Diagnosis): string {
+function dataOf({ findings, skipped }: Diagnosis) {
   const rows = findings.map(({ code, isSerious, cluster, message, nextStep, commands }) => (
     { code, severity: isSerious ? "serious" : "warning", cluster, message, nextStep, commands }
   ));
-  return JSON.stringify({ findings: rows, skipped }, undefined, 2);
+  return { findings: rows, skipped };
 }
 
 function renderText({ findings, skipped }: Diagnosis): string {

@@ -3,11 +3,11 @@
 /** Declares `batuta ctl explain`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { namespaceOption, serverCommand, typeArgument } from "../options.ts";
+import { namespaceOption, readingCommand, typeArgument } from "../options.ts";
 
 /** The command `explain`. */
 export function explainCommand(): CommandUnknownOpts {
-  return serverCommand(
+  return readingCommand(
     "explain",
     "show why a resource has not reached its desired state, and how to fix it",
   )

@@ -5,8 +5,15 @@
 import { ask, type Server } from "../answers.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveType } from "../resource/type_names.ts";
-import { writeOutput } from "../../output_write.ts";
 import { resolveIds } from "../machine/name.ts";
+import {
+  type Explanation,
+  ExplanationSchema,
+  type Obstacle,
+} from "../../../proto/gen/batuta/view_pb.ts";
+import { create } from "@bufbuild/protobuf";
+import { print, timeOrNull } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 interface ExplainOptions extends ConnectOptions {
   readonly namespace?: string | undefined;
@@ -17,24 +24,41 @@ interface ExplainOptions extends ConnectOptions {
 export async function runExplain(
   word: string,
   name: string,
-  options: ExplainOptions,
+  options: ExplainOptions & OutputOptions,
 ): Promise<void> {
-  writeOutput(
-    await withState(options, (state, channel) => explain({ state, channel }, word, name, options)),
+  const { text, obstacles } = await withState(
+    options,
+    (state, channel) => explain({ state, channel }, word, name, options),
   );
+  print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
 }
 
-/** Resolves the names of the type and the resource, and returns the server's text. */
+function problemOf(obstacle: Obstacle) {
+  const { code, severity, reason, count, refs, since, nextStep, command } = obstacle;
+  return {
+    code,
+    severity,
+    reason,
+    count,
+    resources: refs.map(({ namespace, type, id }) => ({ namespace, type, id })),
+    since: timeOrNull(since * 1000),
+    nextStep,
+    command,
+  };
+}
+
+/** Resolves the names of the type and the resource, and returns the server's answer. */
 export async function explain(
   { state, channel }: Server,
   word: string,
   name: string,
   options: ExplainOptions,
-): Promise<string> {
+): Promise<Explanation> {
   const { type, namespace } = await resolveType(state, word);
   const kind = { namespace: options.namespace ?? namespace, type };
   const [id = name] = await resolveIds(state, kind, [name]);
   const value = { refs: [{ ...kind, id }], isBrief: !options.verbose };
   const updates = await Array.fromAsync(ask(channel, { case: "explain", value }));
-  return updates.map((update) => update.case === "explanation" ? update.value.text : "").join("");
+  const [explanation] = updates.flatMap((each) => each.case === "explanation" ? each.value : []);
+  return explanation ?? create(ExplanationSchema);
 }

@@ -19,7 +19,7 @@ import { type AdoptingServer, waitForRemoval } from "../adoption/server.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { readList, readWait } from "../usage.ts";
+import { readList, readTimeout } from "../usage.ts";
 import { executeDetach } from "./detach.ts";
 import {
   adminCredentialsOf,
@@ -133,7 +133,7 @@ export async function exportCluster(
 
 /** Checks the options, connects and exports. */
 export async function runClusterExport(word: string, options: ExportOptions): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   if (options.to.trim() === "") throw usageError("--to must name a directory");
   if (!options.detach && (options.nodes || options.skipEndpointCheck || options.dryRun)) {
     throw usageError("--nodes, --skip-endpoint-check and --dry-run need --detach");

@@ -3,7 +3,8 @@
 /** Declares `batuta ctl source` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, listCommand, serverCommand, timeoutOption } from "../options.ts";
+import { commandGroup, listCommand, readingCommand, serverCommand } from "../options.ts";
+import { timeoutOption } from "../wait_options.ts";
 
 const NAME_HELP = "name of the git source";
 
@@ -11,8 +12,10 @@ function collect(item: string, items: string[] = []): string[] {
   return [...items, item];
 }
 
-function addCommand(): CommandUnknownOpts {
-  return serverCommand("add", "register a git repository and wait for its first sync")
+function createCommand(): CommandUnknownOpts {
+  return serverCommand("create", "register a git repository and wait for its first sync").alias(
+    "add",
+  )
     .argument("<name>", NAME_HELP)
     .argument("<url>", "https://HOST/PATH, ssh://USER@HOST/PATH or USER@HOST:PATH")
     .option("--ref <ref>", "branch, tag or full commit ID (default: the default branch)")
@@ -58,7 +61,10 @@ function addCommand(): CommandUnknownOpts {
       "failed clusters that a staged upgrade tolerates (default: 0)",
     )
     .option("--all-manifests", "apply all bootstrap manifests after a Kubernetes upgrade")
-    .option("--replace", "replace all settings and credentials if the source exists")
+    .option(
+      "--replace",
+      "replace all settings and the login if the source exists; on the same git server, its age key stays",
+    )
     .option("--keep-credentials", "with --replace and the same URL and CA, keep the credentials")
     .addOption(timeoutOption("5m"))
     .action(async (name, url, options) => (await import("./source.ts")).runAdd(name, url, options));
@@ -67,22 +73,20 @@ function addCommand(): CommandUnknownOpts {
 /** The command `source`. */
 export function sourceCommand(): CommandUnknownOpts {
   return commandGroup("source", "apply clusters and other resources from git", [
-    addCommand(),
+    createCommand(),
     listCommand("list all git sources")
       .action(async (options) => (await import("./source.ts")).runList(options)),
-    serverCommand("status", "show the commit, drift and errors of a git source")
+    readingCommand("status", "show the commit, drift and errors of a git source")
       .argument("<name>", NAME_HELP)
-      .addOption(
-        new Option("-o, --output <format>", "output format").choices(["text", "json", "yaml"])
-          .default("text" as const),
-      )
       .action(async (name, options) => (await import("./source.ts")).runStatus(name, options)),
     serverCommand("sync", "fetch and apply a git source now; fails unless it is then in sync")
       .argument("<name>", NAME_HELP)
       .option("--confirm <id>", "allow the deletions and wipes that the status shows with this ID")
       .addOption(timeoutOption("5m"))
       .action(async (name, options) => (await import("./source.ts")).runSync(name, options)),
-    serverCommand("suspend", "stop applying a git source; its status still lists the differences")
+    serverCommand("pause", "suspend a git source; its status still lists the differences").alias(
+      "suspend",
+    )
       .argument("<name>", NAME_HELP)
       .action(async (name, options) =>
         (await import("./source.ts")).runSuspend(name, true, options)
@@ -92,7 +96,9 @@ export function sourceCommand(): CommandUnknownOpts {
       .action(async (name, options) =>
         (await import("./source.ts")).runSuspend(name, false, options)
       ),
-    serverCommand("remove", "remove a git source; its clusters and other resources stay")
+    serverCommand("delete", "delete a git source; its clusters and other resources stay").alias(
+      "remove",
+    )
       .argument("<name>", NAME_HELP)
       .action(async (name, options) => (await import("./source.ts")).runRemove(name, options)),
   ]);

@@ -5,7 +5,6 @@
 import { toJson } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
 import { GitSourceInfoSchema, GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
@@ -15,9 +14,10 @@ import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
-import { readSeconds } from "../usage.ts";
+import { readSeconds, readTimeout } from "../usage.ts";
 import { formatStatus, rowOf } from "./status.ts";
+import type { Format, OutputOptions } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 type SourceClient = Client<typeof GitSourceService>;
 
@@ -60,7 +60,8 @@ function withSources<T>(
 }
 
 function timeoutMsOf({ timeout }: SyncOptions): number {
-  return 1000 * readSeconds("--timeout", timeout, "90s or 10m");
+  // The call must reach the server, and a timer holds no more than 31 bits.
+  return Math.min(Math.max(readTimeout(timeout), 1000), 2 ** 31 - 1);
 }
 
 /** A setting of staged upgrades implies the strategy. */
@@ -156,14 +157,14 @@ export async function runList(
   printRows(sources.map(rowOf), options.output, {
     key: "name",
     wide: ["account", "message"],
-    empty: 'There are no git sources; register one with "batuta ctl source add".',
+    empty: 'There are no git sources; register one with "batuta ctl source create".',
   });
 }
 
 /** Shows one source. */
 export async function runStatus(
   name: string,
-  options: ConnectOptions & { readonly output: string },
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   const { sources } = await withSources(options, (client) => client.list({}));
   const info = sources.find((source) => source.name === name);
@@ -173,11 +174,8 @@ export async function runStatus(
       `There is no git source "${name}"; see "batuta ctl source list"`,
     );
   }
-  if (options.output === "text") return writeOutput(formatStatus(info));
-  const json = toJson(GitSourceInfoSchema, info, { alwaysEmitImplicit: true });
-  writeOutput(
-    options.output === "json" ? `${JSON.stringify(json, undefined, 2)}\n` : writeYaml(json),
-  );
+  const data = toJson(GitSourceInfoSchema, info, { alwaysEmitImplicit: true });
+  print(options.output, data, () => formatStatus(info));
 }
 
 /** Suspends or resumes a source. */

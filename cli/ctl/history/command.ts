@@ -3,13 +3,8 @@
 /** Declares `batuta ctl history` and `revert`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import {
-  acceptRiskOption,
-  dryRunOption,
-  outputOption,
-  serverCommand,
-  yesOption,
-} from "../options.ts";
+import { acceptRiskOption, dryRunOption, serverCommand, yesOption } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 /** The commands `history` and `revert`. */
 export function historyCommands(): CommandUnknownOpts[] {

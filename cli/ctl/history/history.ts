@@ -11,10 +11,10 @@ import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { hasMachineIds, type HostNames, readHostNames, resolveIds } from "../machine/name.ts";
-import { printRows } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
+import { printRows, timeOf } from "../output/rows.ts";
 import { resolveType, shortNameOf } from "../resource/type_names.ts";
 import { readCount, readSeconds } from "../usage.ts";
+import type { Format } from "../output/formats.ts";
 
 interface HistoryOptions extends ConnectOptions {
   readonly cluster?: string;
@@ -61,7 +61,8 @@ export async function diffOf(
 function rowOf(change: PastChange, names: HostNames | undefined) {
   return {
     change: String(change.number),
-    time: new Date(change.timeMs).toISOString().replace(/\.\d+/, ""),
+    number: Number(change.number),
+    time: timeOf(change.timeMs),
     user: change.actor,
     action: change.verb,
     cluster: change.cluster,
@@ -94,7 +95,7 @@ export async function runHistory(
       })
       : { changes: [await history.readChange({ number })], total: 1 };
     const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
-    const layout = { key: "change", wide: [], empty: "no changes" } as const;
+    const layout = { key: "change", wide: [], dataOnly: ["number"], empty: "no changes" } as const;
     if (changes.length === 0 || !options.diff && number === undefined) {
       printRows(changes.map((change) => rowOf(change, names)), output, layout);
     } else {

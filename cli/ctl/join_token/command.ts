@@ -2,8 +2,9 @@
 
 /** Declares `batuta ctl jointoken` and its subcommands. @module */
 
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, serverCommand } from "../options.ts";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { commandGroup, listCommand, readingCommand, serverCommand } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 function load() {
   return import("./join_token.ts");
@@ -14,8 +15,13 @@ function onToken(name: string, description: string) {
     .argument("<token>", "name, fingerprint or secret of the join token");
 }
 
+/** Released, but `-f` otherwise stands for a file or for following. */
+function shortForceOption() {
+  return new Option("-f").implies({ force: true }).hideHelp();
+}
+
 function configCommand(name: "kernel-args" | "machine-config", form: string): CommandUnknownOpts {
-  return serverCommand(name, `print the ${form} that a machine needs to join this server`)
+  return readingCommand(name, `print the ${form} that a machine needs to join this server`)
     .argument(
       "[token]",
       "name, fingerprint or secret of the join token (default: the default token)",
@@ -34,15 +40,15 @@ export function joinTokenCommand(): CommandUnknownOpts {
       .option("--uses <number>", "maximum number of machines that can join (default: unlimited)")
       .option("--machine <uuid...>", "allow only the machines with these UUIDs")
       .action(async (name, options) => (await load()).runCreate(name, options)),
-    serverCommand("list", "list join tokens, without their secrets")
+    listCommand("list join tokens, without their secrets", "table")
       .action(async (options) => (await load()).runList(options)),
     onToken(
       "machines",
       "list the machines that joined with a token, and whether they still need it",
-    )
+    ).addOption(outputOption("table"))
       .action(async (token, options) => (await load()).runMachines(token, options)),
     onToken("revoke", "revoke a token, so that no more machines can join with it")
-      .option("-f, --force", forceHelp)
+      .option("--force", forceHelp).addOption(shortForceOption())
       .action(async (token, options) => (await load()).runRevokeOrDelete("revoke", token, options)),
     onToken("unrevoke", "make a revoked token valid again")
       .action(async (token, options) => (await load()).runUnrevoke(token, options)),
@@ -52,7 +58,7 @@ export function joinTokenCommand(): CommandUnknownOpts {
     onToken("make-default", "use this token whenever no token is specified")
       .action(async (token, options) => (await load()).runMakeDefault(token, options)),
     onToken("delete", "delete a token permanently")
-      .option("-f, --force", forceHelp)
+      .option("--force", forceHelp).addOption(shortForceOption())
       .action(async (token, options) => (await load()).runRevokeOrDelete("delete", token, options)),
     configCommand("kernel-args", "kernel arguments"),
     configCommand("machine-config", "configuration documents"),

@@ -36,11 +36,13 @@ import {
   whyTokenIsInvalid,
 } from "../../../resources/link/join_token_terms.ts";
 import { createClient } from "../../../rpc/client.ts";
-import { isColorTerminal, writeOutput } from "../../output_write.ts";
+import { isColorTerminal } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { createTable } from "../output/table.ts";
 import { readSeconds } from "../usage.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 type Token = Resource<typeof JoinToken>;
 
@@ -127,25 +129,35 @@ export async function runCreate(
 }
 
 /** Lists the tokens by name. */
-export async function runList(options: ConnectOptions): Promise<void> {
+export async function runList(options: ConnectOptions & OutputOptions): Promise<void> {
   const statuses = await withState(options, (state) => findResources(state, JoinTokenStatus));
-  const rows = statuses.toSorted((a, b) => a.spec.name.localeCompare(b.spec.name)).map(
+  const tokens = statuses.toSorted((a, b) => a.spec.name.localeCompare(b.spec.name)).map(
     ({ metadata, spec }) => {
-      const { maxUses, machines = ["any"] } = limitsOf(metadata);
-      const uses = Number(metadata.annotations[ANNOTATION_USES] ?? 0);
-      return [
-        spec.name,
-        tokenFingerprint(metadata.id),
-        tokenStateOf({ metadata, spec }) +
-        (spec.isDefault ? ", default" : ""),
-        printExpiry(spec.expirationTime),
-        maxUses === undefined ? "any" : `${uses}/${maxUses}`,
-        String(spec.useCount),
-        metadata.annotations[ANNOTATION_DEPENDENTS] ?? "0",
-        machines.length > 1 ? `${machines.length} machines` : machines.join(),
-      ];
+      const { maxUses = null, machines = null } = limitsOf(metadata);
+      return {
+        name: spec.name,
+        fingerprint: tokenFingerprint(metadata.id),
+        state: tokenStateOf({ metadata, spec }),
+        default: spec.isDefault,
+        expires: spec.expirationTime ? printExpiry(spec.expirationTime) : null,
+        uses: Number(metadata.annotations[ANNOTATION_USES] ?? 0),
+        maxUses,
+        machines: Number(spec.useCount),
+        dependent: Number(metadata.annotations[ANNOTATION_DEPENDENTS] ?? 0),
+        allowedMachines: machines,
+      };
     },
   );
+  const rows = tokens.map(({ allowedMachines: allowed, ...token }) => [
+    token.name,
+    token.fingerprint,
+    token.state + (token.default ? ", default" : ""),
+    token.expires ?? "never",
+    token.maxUses === null ? "any" : `${token.uses}/${token.maxUses}`,
+    String(token.machines),
+    String(token.dependent),
+    allowed && allowed.length > 1 ? `${allowed.length} machines` : allowed?.join() ?? "any",
+  ]);
   const columns = [
     "name",
     "fingerprint",
@@ -156,7 +168,11 @@ export async function runList(options: ConnectOptions): Promise<void> {
     "dependent",
     "for",
   ];
-  writeOutput(createTable(columns, { bold: isColorTerminal() }).render(rows));
+  print(
+    options.output,
+    tokens,
+    () => createTable(columns, { bold: isColorTerminal() }).render(rows),
+  );
 }
 
 /** The number of machines that need a token to rejoin, and the reasons for the first few. */
@@ -169,7 +185,7 @@ async function dependentsOf(state: State, { metadata: { id } }: Token) {
 }
 
 /** Lists the machines that joined with a token. */
-export function runMachines(word: string, options: ConnectOptions): Promise<void> {
+export function runMachines(word: string, options: ConnectOptions & OutputOptions): Promise<void> {
   return withToken(word, options, async (state, token) => {
     const { count, reasons } = await dependentsOf(state, token);
     const usages = await findResources(state, JoinTokenUsage);
@@ -181,20 +197,21 @@ export function runMachines(word: string, options: ConnectOptions): Promise<void
     const others = count > reasons.size
       ? `unknown: the server lists only ${reasons.size} of ${count}`
       : "no";
-    const rows = (await findResources(state, MachineStatus)).filter(({ metadata }) =>
-      own.has(metadata.id)
-    )
-      .map(({ metadata: { id }, spec }) => [
-        id,
-        spec.network?.hostname ?? "",
-        spec.cluster,
-        reasons.has(id) ? `yes: ${reasons.get(id)}` : others,
-      ]);
-    writeOutput(
-      createTable(["machine", "name", "cluster", "dependent"], { bold: isColorTerminal() }).render(
-        rows,
-      ),
-    );
+    const machines = (await findResources(state, MachineStatus))
+      .filter(({ metadata }) => own.has(metadata.id))
+      .map(({ metadata: { id }, spec }) => ({
+        machine: id,
+        name: spec.network?.hostname ?? "",
+        cluster: spec.cluster,
+        dependent: reasons.has(id) || (count > reasons.size ? null : false),
+        reason: reasons.get(id) ?? "",
+      }));
+    const rows = machines.map((
+      { machine, name, cluster, dependent, reason },
+    ) => [machine, name, cluster, dependent ? `yes: ${reason}` : others]);
+    const columns = ["machine", "name", "cluster", "dependent"];
+    const table = createTable(columns, { bold: isColorTerminal() });
+    print(options.output, machines, () => table.render(rows));
   });
 }
 
@@ -271,7 +288,7 @@ export function runMakeDefault(word: string, options: ConnectOptions): Promise<v
 export function runJoinConfig(
   form: "kernel-args" | "machine-config",
   word: string | undefined,
-  options: ConnectOptions & { readonly grpcTunnel?: boolean },
+  options: ConnectOptions & OutputOptions & { readonly grpcTunnel?: boolean },
 ): Promise<void> {
   return withState(options, async (state, channel) => {
     const { kernelArgs, config } = await createClient(ManagementService, channel)
@@ -279,6 +296,8 @@ export function runJoinConfig(
         joinToken: word === undefined ? "" : (await resolveToken(state, word)).metadata.id,
         useGrpcTunnel: options.grpcTunnel === true,
       });
-    console.log(form === "kernel-args" ? kernelArgs.join(" ") : config.trimEnd());
+    if (form === "kernel-args") {
+      print(options.output, { kernelArgs }, () => `${kernelArgs.join(" ")}\n`);
+    } else print(options.output, { config }, () => `${config.trimEnd()}\n`);
   });
 }

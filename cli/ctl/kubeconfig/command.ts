@@ -3,7 +3,7 @@
 /** Declares `batuta ctl kubeconfig` and `kubetoken`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, serverCommand } from "../options.ts";
+import { commandGroup, listCommand, serverCommand } from "../options.ts";
 
 /** The command `kubeconfig`. */
 export function kubeconfigCommand(): CommandUnknownOpts {
@@ -42,9 +42,9 @@ export function kubeconfigCommand(): CommandUnknownOpts {
 export function kubetokenCommand(): CommandUnknownOpts {
   const load = () => import("./kubetoken.ts");
   return commandGroup("kubetoken", "list and revoke the tokens that kubectl uses", [
-    serverCommand(
-      "list",
+    listCommand(
       "list your tokens, and all tokens of the clusters where you are an Operator",
+      "table",
     )
       .argument("[cluster]", "cluster name (default: all clusters)")
       .action(async (cluster, options) => (await load()).runList(cluster ?? "", options)),

@@ -3,7 +3,7 @@
 /** Fetches, lists and revokes the tokens of `kubectl`. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { parseValues } from "../../../lang/yaml/value.ts";
 import { KubernetesTokenService } from "../../../proto/gen/batuta/kubernetes_pb.ts";
 import {
@@ -12,11 +12,13 @@ import {
 } from "../../../proto/gen/omni/management_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { createClient } from "../../../rpc/client.ts";
-import { isColorTerminal, writeOutput } from "../../output_write.ts";
+import { isColorTerminal } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { Kubeconfig } from "./file.ts";
 import { createTable } from "../output/table.ts";
+import { print, timeOrNull } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** Asks the server for a kubeconfig. */
 export function fetchKubeconfig(
@@ -36,25 +38,36 @@ export function fetchKubeconfig(
 }
 
 /** Prints the tokens of one cluster, or of all. */
-export async function runList(cluster: string, options: ConnectOptions): Promise<void> {
+export async function runList(
+  cluster: string,
+  options: ConnectOptions & OutputOptions,
+): Promise<void> {
   const { tokens } = await withState(
     options,
     (_, channel) => createClient(KubernetesTokenService, channel).list({ cluster }),
   );
-  const rows = Object.entries(tokens).map((
+  const listed = Object.entries(tokens).map((
     [id, { cluster, identity, user, groups, expiration }],
-  ) => [
+  ) => ({
     id,
     cluster,
-    nameOf(identity),
-    expiration === undefined ? "" : timestampDate(expiration).toISOString().replace(/\.\d+/, ""),
+    account: nameOf(identity),
+    expires: timeOrNull(expiration ? timestampMs(expiration) : 0),
+    user,
+    groups,
+  }));
+  const rows = listed.map(({ id, cluster, account, expires, user, groups }) => [
+    id,
+    cluster,
+    account,
+    expires ?? "",
     user === "" ? "the account" : `${user} (${groups.join(", ") || "no groups"})`,
   ]).sort((a, b) => a.slice(1).join().localeCompare(b.slice(1).join()));
-  writeOutput(
-    createTable(["id", "cluster", "account", "expires", "acts as"], { bold: isColorTerminal() })
-      .render(
-        rows,
-      ),
+  const columns = ["id", "cluster", "account", "expires", "acts as"];
+  print(
+    options.output,
+    listed,
+    () => createTable(columns, { bold: isColorTerminal() }).render(rows),
   );
 }
 

@@ -3,7 +3,8 @@
 /** Declares `batuta ctl login`, `logout` and `context`. @module */
 
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, outputOption, serverCommand } from "../options.ts";
+import { commandGroup, serverCommand } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 /** The command `login`. */
 export function loginCommand(): CommandUnknownOpts {

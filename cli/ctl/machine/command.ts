@@ -4,22 +4,35 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { commandGroup, listCommand, serverCommand, timeoutOption, yesOption } from "../options.ts";
+import {
+  commandGroup,
+  labelsArgument,
+  listCommand,
+  selectorOption,
+  serverCommand,
+  underHeading,
+  yesOption,
+} from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
+import { outputOption } from "../output/formats.ts";
 
 function onMachine(name: string, description: string) {
   return serverCommand(name, description).argument("<machine>", "machine UUID or hostname");
 }
 
 /** A command that starts an operation and waits for it unless `--no-wait` is given. */
-function operation(name: string, description: string, timeout: string) {
-  return onMachine(name, description)
-    .option("--no-wait", "start the operation and return without waiting for it")
-    .addOption(timeoutOption(timeout));
+function operation(name: string, description: string, until: string, timeout: string) {
+  return waitingCommand(name, description, { wait: true, until, timeout })
+    .argument("<machine>", "machine UUID or hostname");
+}
+
+function showing(name: string, description: string) {
+  return onMachine(name, description).addOption(outputOption("text"));
 }
 
 /** The command `logs`, available both as `ctl logs` and as `ctl machine logs`. */
 export function logsCommand(): CommandUnknownOpts {
-  return onMachine("logs", "show the kernel log of a machine, or the log of a Talos service")
+  return showing("logs", "show the kernel log of a machine, or the log of a Talos service")
     .argument("[service]", "Talos service, such as kubelet or etcd (default: the kernel log)")
     .option("-f, --follow", "keep running and print new lines")
     .option("-t, --tail <lines>", "show only this many of the most recent lines")
@@ -32,7 +45,12 @@ export function logsCommand(): CommandUnknownOpts {
 function powerCommands(): CommandUnknownOpts[] {
   const nowHelp = "ignore a cluster pause and maintenance windows";
   return [
-    operation("reboot", "reboot a machine and wait until it is ready again", "15m")
+    operation(
+      "reboot",
+      "reboot a machine and wait until it is ready again",
+      "the machine is ready again",
+      "15m",
+    )
       .option("--now", nowHelp)
       .option("--power-cycle", "reboot through the firmware instead of kexec")
       .option(
@@ -52,7 +70,12 @@ function powerCommands(): CommandUnknownOpts[] {
       .action(async (machine, options) =>
         (await import("./power.ts")).runMachineShutdown(machine, options)
       ),
-    operation("power-on", "power on a machine through its static (bare-metal) provider", "10m")
+    operation(
+      "power-on",
+      "power on a machine through its static (bare-metal) provider",
+      "the machine is on",
+      "10m",
+    )
       .action(async (machine, options) =>
         (await import("../provider/machines.ts")).runMachinePowerOn(machine, options)
       ),
@@ -78,6 +101,7 @@ function drainCommands(): CommandUnknownOpts[] {
     operation(
       "drain",
       "cordon the node of a machine and evict its pods, within the disruption budget",
+      "the pods are gone",
       "15m",
     )
       .option("--now", "ignore a cluster pause and maintenance windows")
@@ -110,6 +134,7 @@ function membershipCommands(): CommandUnknownOpts[] {
     operation(
       "replace",
       "add a replacement to the cluster, then remove this machine from it",
+      "the machine has left",
       "30m",
     )
       .option(
@@ -121,7 +146,12 @@ function membershipCommands(): CommandUnknownOpts[] {
       .action(async (machine, options) =>
         (await import("./node.ts")).runMachineReplace(machine, options)
       ),
-    operation("wipe", "drain a machine, remove it from its cluster and reset it", "30m")
+    operation(
+      "wipe",
+      "drain a machine, remove it from its cluster and reset it",
+      "the machine has left",
+      "30m",
+    )
       .option(
         "--disk <name>",
         "wipe this disk of a machine that is in no cluster; repeatable",
@@ -141,11 +171,6 @@ function membershipCommands(): CommandUnknownOpts[] {
       ),
     lockCommand("lock", "block configuration changes and upgrades on a worker"),
     lockCommand("unlock", "allow changes on a locked machine again"),
-    onMachine("diff", "show the pending configuration change of a machine")
-      .option("--history", "also show the configuration changes that were already applied")
-      .action(async (machine, options) =>
-        (await import("./diff.ts")).runMachineDiff(machine, options)
-      ),
     onMachine("release", "force-remove a machine whose removal from its cluster is stuck")
       .option("--dry-run", "show what a forced removal would leave behind, and change nothing")
       .option(
@@ -162,7 +187,8 @@ function membershipCommands(): CommandUnknownOpts[] {
 function identityCommands(): CommandUnknownOpts[] {
   const load = () => import("./identity.ts");
   return [
-    onMachine("remove", "unregister a machine that is in no cluster; it can join again")
+    onMachine("delete", "unregister a machine that is in no cluster; it can join again")
+      .alias("remove")
       .addOption(yesOption())
       .action(async (machine, options) =>
         (await import("./remove.ts")).runMachineRemove(machine, options)
@@ -194,23 +220,37 @@ function identityCommands(): CommandUnknownOpts[] {
   ];
 }
 
-/** The command `machine`. */
-export function machineCommand(): CommandUnknownOpts {
-  return commandGroup("machine", "manage machines", [
-    listCommand("list all machines")
+function inspectCommands(): CommandUnknownOpts[] {
+  return [
+    listCommand("list machines")
       .option("-c, --cluster <name>", "list only the machines of this cluster")
-      .option("-l, --selector <terms>", "list only the machines that match this label selector")
+      .addOption(selectorOption())
       .action(async (options) => (await import("./list.ts")).runMachineList(options)),
+    showing("show", "show the state, hardware, network and labels of a machine").alias("describe")
+      .action(async (machine, options) =>
+        (await import("./show.ts")).runMachineShow(machine, options)
+      ),
     logsCommand(),
-    onMachine("label", "set or remove labels of a machine; without labels, show them")
-      .argument("[label...]", '"key=value" or "key" sets a label, and "key-" removes it')
+    showing("diff", "show the pending configuration change of a machine")
+      .option("--history", "also show the configuration changes that were already applied")
+      .action(async (machine, options) =>
+        (await import("./diff.ts")).runMachineDiff(machine, options)
+      ),
+    showing("label", "set or remove labels of a machine; without labels, show them")
+      .addArgument(labelsArgument())
       .action(async (machine, labels, options) =>
         (await import("./label.ts")).runMachineLabel(machine, labels, options)
       ),
-    ...powerCommands(),
-    ...drainCommands(),
-    ...lifecycleCommands(),
-    ...membershipCommands(),
-    ...identityCommands(),
+  ];
+}
+
+/** The command `machine`. */
+export function machineCommand(): CommandUnknownOpts {
+  return commandGroup("machine", "manage machines", [
+    ...underHeading("Inspect and label", inspectCommands()),
+    ...underHeading("Maintain", [...drainCommands(), ...powerCommands()]),
+    ...underHeading("In a cluster", membershipCommands()),
+    ...underHeading("Outside of a cluster", lifecycleCommands()),
+    ...underHeading("Registration", identityCommands()),
   ]);
 }

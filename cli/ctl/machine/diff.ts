@@ -8,20 +8,21 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
 import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
-import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
 import { oneLine } from "../../../base/words.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
-function show(heading: string, diff = ""): void {
+function section(heading: string, diff: string): string {
   const hunks = diff.replace(/^--- a\n\+\+\+ b\n/, "");
-  writeOutput(`# ${oneLine(heading)}\n${hunks}`);
+  return `# ${oneLine(heading)}\n${hunks}`;
 }
 
 /** Prints the pending change; with `history`, the applied changes come first. */
 export async function runMachineDiff(
   word: string,
-  options: ConnectOptions & { readonly history?: boolean },
+  options: ConnectOptions & OutputOptions & { readonly history?: boolean },
 ): Promise<void> {
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
@@ -32,17 +33,27 @@ export async function runMachineDiff(
         `Cannot show changes of machine "${word}": it is not in a cluster`,
       );
     }
-    if (options.history === true) {
-      const own = selectionOf({ [LABEL_MACHINE]: id });
-      for (const { metadata, spec } of await findResources(state, MachineConfigDiff, own)) {
-        show(`confirmed ${metadata.id.slice(id.length + 1)}`, spec.diff);
-      }
-    }
-    const { configUpToDate, lastConfigError } = status.spec;
-    const diff = (await findResource(state, MachinePendingUpdate, id))?.spec.configDiff;
-    if (lastConfigError !== "") show(`failed: ${lastConfigError}`, diff);
-    else if (diff) show("pending", diff);
-    else if (configUpToDate) show("nothing is pending");
-    else show("pending: a first configuration, a reboot, or a change of secrets only");
+    const own = selectionOf({ [LABEL_MACHINE]: id });
+    const history = (options.history ? await findResources(state, MachineConfigDiff, own) : [])
+      .map(({ metadata, spec }) => ({
+        confirmed: metadata.id.slice(id.length + 1),
+        diff: spec.diff,
+      }));
+    const { configUpToDate, lastConfigError: error } = status.spec;
+    const diff = (await findResource(state, MachinePendingUpdate, id))?.spec.configDiff ?? "";
+    const heading = error !== ""
+      ? `failed: ${error}`
+      : diff !== ""
+      ? "pending"
+      : configUpToDate
+      ? "nothing is pending"
+      : "pending: a first configuration, a reboot, or a change of secrets only";
+    print(
+      options.output,
+      { machine: id, pending: diff !== "" || !configUpToDate, error, diff, history },
+      () =>
+        history.map((each) => section(`confirmed ${each.confirmed}`, each.diff)).join("") +
+        section(heading, diff),
+    );
   });
 }

@@ -13,7 +13,7 @@ import { DisruptionRequest, MachineDisruption } from "../../../resources/mainten
 import { systemClock } from "../../../base/clock.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { acrossRestarts } from "../live_view.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { readHostNames } from "./name.ts";
 import { withMachine } from "./operations.ts";
 
@@ -40,7 +40,7 @@ export async function runMachineDrain(
     readonly timeout: string;
   },
 ): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   await withMachine(word, options, async ({ state, operations, machine }) => {
     const { effects } = await operations.drain({ machine, now: options.now ?? false });
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);

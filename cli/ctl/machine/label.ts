@@ -8,37 +8,19 @@ import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { writeOutput } from "../../output_write.ts";
-import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
-
-/** The new value of each label; `undefined` removes the label. */
-type Edits = ReadonlyMap<string, string | undefined>;
-
-/** Parses arguments such as `rack=4`, `gpu`, `old-` and `a=1,b=2`. */
-export function readLabelEdits(words: readonly string[]): Edits {
-  const edits = new Map<string, string | undefined>();
-  for (const item of words.flatMap((word) => word.split(",")).filter((item) => item.trim())) {
-    const [name = "", given] = item.split(/=(.*)/s).map((part) => part.trim());
-    const isRemoval = given === undefined && name.endsWith("-");
-    const [key, value] = isRemoval ? [name.slice(0, -1), undefined] : [name, given ?? ""];
-    if (key === "") throw usageError(`a label must be key=value, key or key-: got "${item}"`);
-    if (edits.has(key) && edits.get(key) !== value) {
-      throw usageError(`label "${key}" is given twice with different values`);
-    }
-    edits.set(key, value);
-  }
-  return edits;
-}
+import { printLabels, readLabelEdits } from "../labels.ts";
+import { type OutputOptions, requireText } from "../output/formats.ts";
 
 /** Sets and removes labels and keeps the others. Without edits, prints all labels. */
 export async function runMachineLabel(
   word: string,
   words: readonly string[],
-  options: ConnectOptions,
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   const edits = readLabelEdits(words);
+  if (edits.size > 0) requireText(options.output, "the labels");
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
     const shown = (await findResource(state, MachineStatus, id))?.metadata.labels;
@@ -48,10 +30,7 @@ export async function runMachineLabel(
         `Cannot find machine "${word}": it has not joined this server`,
       );
     }
-    if (edits.size === 0) {
-      const lines = Object.entries(shown).map(([key, value]) => `${key}${value && `=${value}`}\n`);
-      return writeOutput(lines.sort().join(""));
-    }
+    if (edits.size === 0) return printLabels(options.output, shown);
     const isChanged = await retryOnConflict(async () => {
       const stored = await findResource(state, MachineLabel, id);
       const before = stored?.metadata.labels ?? {};

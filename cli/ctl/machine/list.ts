@@ -2,7 +2,7 @@
 
 /** `batuta ctl machine list`: one line for each machine. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource, SpecOf } from "../../../cosi/resource.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
@@ -13,10 +13,10 @@ import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import type { Format } from "../resource/output.ts";
 import { printRows } from "../output/rows.ts";
-import { readSelector } from "../usage.ts";
+import { readSelection } from "../usage.ts";
 import { compareNames, wordsOf } from "../../../base/words.ts";
+import type { Format } from "../output/formats.ts";
 
 interface ListOptions extends ConnectOptions {
   readonly output: Format;
@@ -27,7 +27,7 @@ interface ListOptions extends ConnectOptions {
 /** Prints the machines by cluster and name. */
 export async function runMachineList(options: ListOptions): Promise<void> {
   const { cluster, selector } = options;
-  const selection = selector === undefined ? {} : { labelQueries: [readSelector(selector)] };
+  const selection = readSelection(selector);
   const [machines, statuses, upgradeList] = await withState(options, async (state) => {
     if (cluster !== undefined) await getCluster(state, cluster);
     return await Promise.all([
@@ -49,18 +49,31 @@ export async function runMachineList(options: ListOptions): Promise<void> {
   printRows(rows, options.output, {
     key: "uuid",
     wide: ["arch", "cores", "memory", "disks"],
+    dataOnly: ["connected", "talosVersion", "memoryBytes", "diskBytes", "labels"],
     empty: "no machines",
   });
 }
 
-function rowOf(
+/** The disks that can hold Talos or data. */
+export function disksOf({ hardware }: SpecOf<typeof MachineStatus>) {
+  return hardware?.blockdevices.filter((disk) => !disk.readonly && isPhysicalDisk(disk)) ?? [];
+}
+
+/** Formats the size of a disk. */
+export function gigabytesOf(bytes: number): string {
+  return `${Math.round(bytes / 1e9)}GB`;
+}
+
+/** The row of a machine in `machine list`. */
+export function rowOf(
   status: Resource<typeof MachineStatus>,
   member: Resource<typeof ClusterMachineStatus> | undefined,
   upgrade: Resource<typeof MachineUpgrade> | undefined,
 ) {
   const { metadata, spec } = status;
-  const { processors = [], memoryModules = [], blockdevices = [], arch = "" } = spec.hardware ?? {};
+  const { processors = [], memoryModules = [], arch = "" } = spec.hardware ?? {};
   const memoryMib = memoryModules.reduce((sum, { sizeMb }) => sum + sizeMb, 0);
+  const sizes = disksOf(spec).map(({ size }) => Number(size));
   return {
     name: spec.network?.hostname ?? "",
     uuid: metadata.id,
@@ -72,9 +85,12 @@ function rowOf(
     arch,
     cores: processors.reduce((sum, { coreCount }) => sum + coreCount, 0),
     memory: `${Number((memoryMib / 1024).toFixed(1))}GiB`,
-    disks: blockdevices.filter((disk) => !disk.readonly && isPhysicalDisk(disk)).map(({ size }) =>
-      `${Math.round(Number(size) / 1e9)}GB`
-    ).join(),
+    disks: sizes.map(gigabytesOf).join(),
     reason: member ? reasonsOfMember(member).join("; ") : spec.lastError,
+    connected: spec.connected,
+    talosVersion: spec.talosVersion.replace(/^v/, ""),
+    memoryBytes: memoryMib * 2 ** 20,
+    diskBytes: sizes.reduce((sum, size) => sum + size, 0),
+    labels: metadata.labels,
   };
 }

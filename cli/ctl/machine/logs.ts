@@ -8,15 +8,17 @@
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
-import { readableLine } from "../../../resources/text/log_line.ts";
+import { entryOf, readableLine } from "../../../resources/text/log_line.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
 import { untilInterrupted } from "../signal.ts";
 import { usageError } from "../../usage.ts";
 import { writeOutput } from "../../output_write.ts";
+import { formatItem } from "../output/print.ts";
+import { type Format, isData, type OutputOptions } from "../output/formats.ts";
 
-interface LogsOptions extends ConnectOptions {
+interface LogsOptions extends ConnectOptions, OutputOptions {
   readonly follow?: boolean;
   readonly tail?: string;
   readonly raw?: boolean;
@@ -28,26 +30,29 @@ export async function runLogs(
   service: string | undefined,
   options: LogsOptions,
 ): Promise<void> {
+  const { output } = options;
   const request = { follow: options.follow ?? false, tailLines: readTail(options.tail) };
   await withState(options, async (state, channel) => {
     const machineId = await resolveMachine(state, machine);
     await untilInterrupted(async (signal) => {
       if (service !== undefined) {
-        return await printServiceLog(channel, { ...request, machineId, service }, signal).catch(
-          (cause) => {
-            throw new CodedError(
-              codeOf(cause) ?? "unknown",
-              `Cannot read the log of service "${service}" on machine "${machine}"`,
-              { cause },
-            );
-          },
-        );
+        return await printServiceLog(channel, { ...request, machineId, service }, output, signal)
+          .catch(
+            (cause) => {
+              throw new CodedError(
+                codeOf(cause) ?? "unknown",
+                `Cannot read the log of service "${service}" on machine "${machine}"`,
+                { cause },
+              );
+            },
+          );
       }
       const client = createClient(ManagementService, channel);
       const decoder = new TextDecoder();
       for await (const { bytes } of client.machineLogs({ ...request, machineId }, { signal })) {
         const line = decoder.decode(bytes).trimEnd();
-        writeOutput(`${options.raw === true ? line : readableLine(line)}\n`);
+        if (isData(output)) writeOutput(formatItem(output, entryOf(line)));
+        else writeOutput(`${options.raw === true ? line : readableLine(line)}\n`);
       }
     });
   });
@@ -62,6 +67,7 @@ async function printServiceLog(
     readonly follow: boolean;
     readonly tailLines: number;
   },
+  output: Format,
   signal: AbortSignal,
 ): Promise<void> {
   const { MachineService } = await import("../../../proto/gen/talos/machine_pb.ts");
@@ -71,10 +77,17 @@ async function printServiceLog(
     { metadata: { runtime: "Talos", nodes: machineId }, signal },
   );
   const decoder = new TextDecoder();
+  let unfinished = "";
   for await (const { metadata, bytes } of replies) {
     if (metadata?.error) throw new CodedError("unknown", metadata.error);
-    writeOutput(decoder.decode(bytes, { stream: true }));
+    const text = decoder.decode(bytes, { stream: true });
+    if (isData(output)) {
+      const lines = (unfinished + text).split(/\r?\n/);
+      unfinished = lines.pop() ?? "";
+      writeOutput(lines.map((message) => formatItem(output, { message })).join(""));
+    } else writeOutput(text);
   }
+  if (isData(output) && unfinished !== "") writeOutput(formatItem(output, { message: unfinished }));
 }
 
 /** Parses `--tail`. Without the option returns 0, which requests the whole log. */

@@ -15,7 +15,7 @@ import { confirm, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import { withMachine } from "./operations.ts";
 import { acrossRestarts, liveFrames } from "../live_view.ts";
@@ -46,7 +46,7 @@ export async function runMachineLock(
 
 /** Replaces a machine, and waits until it has left its cluster. */
 export async function runMachineReplace(word: string, options: LeaveOptions): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     if (options.cancel === true) {
       const { effects } = await operations.cancelReplacement({ machine });
@@ -70,7 +70,7 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
 /** Removes a machine from its cluster, or wipes disks of a machine that is in no cluster. */
 export async function runMachineWipe(word: string, options: LeaveOptions): Promise<void> {
   const { yes = false, disk: disks = [], dataDisk = [] } = options;
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);

@@ -11,7 +11,7 @@ import { isReady, reasonsOfMember, stageOf } from "../../../resources/machine/ma
 import { type CallOptions, type Client, createClient } from "../../../rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
 import { followRequests, isRebootOver } from "./drain.ts";
 
@@ -32,7 +32,7 @@ const POLL_MS = 500;
 
 /** Reboots a machine, and waits until it is back and, in a cluster, passes the health gate. */
 export async function runMachineReboot(word: string, options: RebootOptions): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   const { now = false, force = false } = options;
   await withMachine(word, options, async (on) => {
     const { channel, operations, machine: id } = on;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl machine remove`. @module */
+/** `batuta ctl machine delete`. @module */
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";

@@ -18,9 +18,10 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
 import { showMaintenance, showRepairs } from "./show.ts";
 import { readSeconds, readWait } from "../usage.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** The options of all maintenance commands. */
-export interface MaintenanceOptions extends ConnectOptions {
+export interface MaintenanceOptions extends ConnectOptions, OutputOptions {
   readonly for?: string;
   readonly reason?: string;
   readonly except?: readonly string[];
@@ -52,7 +53,7 @@ const CHANGES = {
     return { ...fields, pause: { reason: reason.trim(), except: [...except], ...end } };
   },
   resume: ({ pause: _, ...fields }) => fields,
-  add: (fields, { cron = "", for: duration = "", timeZone = "" }) => ({
+  create: (fields, { cron = "", for: duration = "", timeZone = "" }) => ({
     ...fields,
     windows: withWindow(fields.windows, { cron, duration, timeZone }),
   }),
@@ -60,7 +61,7 @@ const CHANGES = {
     const ms = readWait("--for", length);
     return ms === 0 ? fields : { ...fields, openUntil: fromNow(ms) };
   },
-  remove: (fields, { cron, all }) => {
+  delete: (fields, { cron, all }) => {
     if (all === true) return { ...fields, windows: [] };
     if (cron === undefined) {
       throw usageError("select the maintenance windows with --cron, or pass --all");
@@ -112,6 +113,11 @@ export async function runMaintenance(
       else await replaceResource(state, ClusterMaintenance, stored, { spec });
       return spec;
     });
-    await (change === "repair" ? showRepairs : showMaintenance)(state, cluster, written);
+    await (change === "repair" ? showRepairs : showMaintenance)(
+      state,
+      cluster,
+      written,
+      options.output,
+    );
   });
 }

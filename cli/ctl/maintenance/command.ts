@@ -5,10 +5,10 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import type { MaintenanceChange, MaintenanceOptions } from "./change.ts";
-import { commandGroup, optionalCluster, serverCommand } from "../options.ts";
+import { commandGroup, optionalCluster, readingCommand } from "../options.ts";
 
 function onCluster(name: MaintenanceChange, description: string) {
-  return serverCommand(name, description).addArgument(optionalCluster());
+  return readingCommand(name, description).addArgument(optionalCluster());
 }
 
 function run(change: MaintenanceChange) {
@@ -19,9 +19,9 @@ function run(change: MaintenanceChange) {
 function windowCommand(): CommandUnknownOpts {
   return commandGroup("window", "manage the maintenance windows of a cluster", [
     onCluster(
-      "add",
-      "add a maintenance window; disruptive operations then start only inside windows",
-    )
+      "create",
+      "create a maintenance window; disruptive operations then start only inside windows",
+    ).alias("add")
       .requiredOption(
         "--cron <expression>",
         'when the maintenance window opens, such as "0 2 * * sat"',
@@ -32,14 +32,15 @@ function windowCommand(): CommandUnknownOpts {
         "time zone of the cron expression, such as Europe/Berlin",
         "UTC",
       )
-      .action(run("add")),
+      .action(run("create")),
     onCluster("open", "open a one-time maintenance window now")
       .option("--for <duration>", "how long the maintenance window stays open; 0 closes it", "1h")
       .action(run("open")),
-    onCluster("remove", "remove maintenance windows; without any, operations can start at any time")
-      .option("--cron <expression>", "remove the maintenance windows with this cron expression")
-      .addOption(new Option("--all", "remove all windows").conflicts("cron"))
-      .action(run("remove")),
+    onCluster("delete", "delete maintenance windows; without any, operations can start at any time")
+      .alias("remove")
+      .option("--cron <expression>", "delete the maintenance windows with this cron expression")
+      .addOption(new Option("--all", "delete all windows").conflicts("cron"))
+      .action(run("delete")),
   ]);
 }
 

@@ -2,10 +2,10 @@
 
 /** Prints the maintenance windows, pause and auto-repair status of a cluster. @module */
 
-import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import { parseDuration, printDuration } from "../../../lang/duration.ts";
 import type {
   ClusterMaintenanceSpec as Spec,
   MaintenanceWindow,
@@ -20,6 +20,8 @@ import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance
 import { writeOutput } from "../../output_write.ts";
 import { createTable } from "../output/table.ts";
 import { listedNames, oneLine } from "../../../base/words.ts";
+import { formatData, print, timeOrNull } from "../output/print.ts";
+import { type Format, isData } from "../output/formats.ts";
 
 const MAX_NAMES = 10;
 
@@ -50,8 +52,38 @@ function ruleText({ repair }: Spec): string {
   }`;
 }
 
+function timeOf(time: Timestamp | undefined): string | null {
+  return timeOrNull(time ? timestampMs(time) : 0);
+}
+
+function windowData(window: MaintenanceWindow, nowMs: number) {
+  const opening = findOpening(window, nowMs);
+  return {
+    cron: window.cron,
+    timeZone: window.timeZone || "UTC",
+    durationSeconds: parseDuration(window.duration),
+    opens: timeOrNull(opening?.fromMs ?? 0),
+    closes: timeOrNull(opening?.toMs ?? 0),
+  };
+}
+
+function ruleData({ repair }: Spec) {
+  if (repair === undefined) return null;
+  const { after, replaceAfter, rebootOnly, outsideWindows } = repair;
+  return {
+    afterSeconds: parseDuration(after),
+    replaceAfterSeconds: rebootOnly ? null : parseDuration(replaceAfter || after),
+    outsideWindows,
+  };
+}
+
 /** Prints whether disruptive operations may start, and which changes are running or pending. */
-export async function showMaintenance(state: State, cluster: string, spec: Spec): Promise<void> {
+export async function showMaintenance(
+  state: State,
+  cluster: string,
+  spec: Spec,
+  format: Format,
+): Promise<void> {
   const nowMs = Date.now();
   const hold = findHold(spec, nowMs);
   const { members, nameOf } = await readMembers(state, cluster);
@@ -65,6 +97,23 @@ export async function showMaintenance(state: State, cluster: string, spec: Spec)
   );
   const listed = (ids: readonly string[]): string => listedNames(ids.map(nameOf), MAX_NAMES);
   const openMs = spec.openUntil === undefined ? 0 : timestampMs(spec.openUntil);
+  if (isData(format)) {
+    const { reason = "", until, except = [] } = spec.pause ?? {};
+    return writeOutput(formatData(format, {
+      cluster,
+      disruptionsAllowed: hold === undefined,
+      reason: hold?.blocker.message ?? "",
+      pause: hold?.kind === "pause" ? { reason, until: timeOf(until), except } : null,
+      inProgress: busy,
+      pending,
+      windows: spec.windows.map((window) => windowData(window, nowMs)),
+      openUntil: timeOrNull(openMs > nowMs ? openMs : 0),
+      trialSeconds: trialMsOf(spec) / 1000,
+      controlPlaneWatchSeconds: controlPlaneWatchMsOf(spec) / 1000,
+      skippedProbes: spec.skippedProbes,
+      repair: ruleData(spec),
+    }));
+  }
   const rows: (readonly [string, string])[] = [
     ["except", hold?.kind === "pause" ? listed(spec.pause?.except ?? []) : ""],
     ["in progress", listed(busy)],
@@ -85,11 +134,25 @@ export async function showMaintenance(state: State, cluster: string, spec: Spec)
 }
 
 /** Prints the auto-repair settings, the unhealthy machines and past repairs. */
-export async function showRepairs(state: State, cluster: string, spec: Spec): Promise<void> {
-  writeOutput(`auto-repair of cluster ${cluster}: ${ruleText(spec)}\n`);
+export async function showRepairs(
+  state: State,
+  cluster: string,
+  spec: Spec,
+  format: Format,
+): Promise<void> {
   const status = spec.repair && await findResource(state, ClusterRepairStatus, cluster);
-  if (status === undefined) return;
-  const { cases, events, reason } = status.spec;
+  const { cases = [], events = [], reason = "" } = status?.spec ?? {};
+  const data = {
+    cluster,
+    repair: ruleData(spec),
+    reason,
+    machines: cases.map(({ machine, step, waiting }) => ({ machine, step, waiting })),
+    events: events.map(({ time, machine, what, reason }) => (
+      { time: timeOf(time), machine, event: what, reason }
+    )),
+  };
+  print(format, data, () => `auto-repair of cluster ${cluster}: ${ruleText(spec)}\n`);
+  if (isData(format) || status === undefined) return;
   const { nameOf } = await readMembers(state, cluster);
   for (const { machine, step, waiting } of cases) {
     writeOutput(`  ${nameOf(machine)} (${step}): ${oneLine(waiting)}\n`);

@@ -13,8 +13,8 @@ function collect(value: string, values: string[] = []): string[] {
   return [...values, value];
 }
 
-function addCommand(): CommandUnknownOpts {
-  return serverCommand("add", "add a target that receives notifications")
+function createCommand(): CommandUnknownOpts {
+  return serverCommand("create", "create a target that receives notifications").alias("add")
     .argument("<name>", NAME_HELP)
     .requiredOption("--type <type>", `kind of target: ${TARGET_TYPES.join(", ")}`)
     .option(
@@ -71,7 +71,7 @@ function silenceCommand(): CommandUnknownOpts {
 /** The command `notification`. */
 export function notificationCommand(): CommandUnknownOpts {
   return commandGroup("notification", "send events to webhooks, Alertmanager, chats and email", [
-    addCommand(),
+    createCommand(),
     listCommand("list the targets with their last delivery and failure")
       .option("--problems", "list the current problems instead")
       .addOption(new Option("--silences", "list the silences instead").conflicts("problems"))
@@ -80,7 +80,7 @@ export function notificationCommand(): CommandUnknownOpts {
       .argument("<name>", NAME_HELP)
       .action(async (name, options) => (await import("./notification.ts")).runTest(name, options)),
     silenceCommand(),
-    serverCommand("remove", "remove a target and its undelivered messages")
+    serverCommand("delete", "delete a target and its undelivered messages").alias("remove")
       .argument("<name>", NAME_HELP)
       .action(async (name, options) =>
         (await import("./notification.ts")).runRemove(name, options)

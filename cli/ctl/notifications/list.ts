@@ -14,8 +14,8 @@ import { definitionOf } from "../../../resources/notifications/events.ts";
 import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { printRows, timeOf } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
 import { withNotifications } from "./notification.ts";
+import type { Format } from "../output/formats.ts";
 
 interface ListOptions extends ConnectOptions {
   readonly output: Format;
@@ -34,6 +34,7 @@ function targetRow(info: NotificationTargetInfo) {
     severity: settings.severity,
     events: settings.events.join(","),
     delay: `${settings.delaySeconds}s`,
+    delaySeconds: settings.delaySeconds ?? 0,
     status: deliveryStateOf(info),
     queued,
     dropped: status?.dropped ?? 0,
@@ -95,7 +96,8 @@ export async function runList(options: ListOptions): Promise<void> {
     printRows(reply.targets.map(targetRow), output, {
       key: "name",
       wide: ["recipients", "selector", "severity", "events", "delay", "dropped"],
-      empty: 'There are no notification targets; add one with "batuta ctl notification add".',
+      dataOnly: ["delaySeconds"],
+      empty: 'There are no notification targets; add one with "batuta ctl notification create".',
     });
   }
 }

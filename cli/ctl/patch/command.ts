@@ -8,9 +8,11 @@ import {
   commandGroup,
   dryRunOption,
   listCommand,
+  selectorOption,
   serverCommand,
   yesOption,
 } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 const FILE_HELP = 'file with the Talos patch, or "-" for standard input';
 
@@ -40,8 +42,10 @@ export function patchCommand(): CommandUnknownOpts {
     listCommand("list config patches in the order in which they are applied")
       .option("-c, --cluster <name>", "list only the patches of this cluster")
       .option("--machine <machine>", "list only the patches that select this machine")
+      .addOption(selectorOption())
       .action(async (options) => (await read()).runPatchList(options)),
     onPatch("show", "print the content of a config patch")
+      .addOption(outputOption("text"))
       .action(async (patch, options) => (await read()).runPatchShow(patch, options)),
     onPatch("edit", "change a config patch in $VISUAL or $EDITOR, or from a file")
       .option("-f, --file <path>", FILE_HELP)

@@ -18,13 +18,15 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { specOf, timeText } from "../../../resources/text/print.ts";
-import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { readHostNames, resolveMachine } from "../machine/name.ts";
+import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
 import { printRows } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
+import type { OutputOptions } from "../output/formats.ts";
+import { readSelection } from "../usage.ts";
+import { print } from "../output/print.ts";
+import type { LabelQuery } from "../../../cosi/state/label_query.ts";
 
 /** The option `--cluster` of the patch commands. */
 export interface PatchOptions extends ConnectOptions {
@@ -48,11 +50,12 @@ function scopeOf({ labels }: Metadata): { rank: number; scope: string; target: s
 async function listPatches(
   state: State,
   word: string | undefined,
+  selector?: LabelQuery,
 ): Promise<readonly RawResource[]> {
   const labels = word === undefined ? {} : { [LABEL_CLUSTER]: await getCluster(state, word) };
-  return (await state.list(ConfigPatch, selectionOf(labels))).filter(({ metadata }) =>
-    metadata.phase === "running"
-  );
+  return (await state.list(ConfigPatch, selectionOf(labels, selector?.terms))).filter((
+    { metadata },
+  ) => metadata.phase === "running");
 }
 
 /** Finds a patch by its ID, or by the annotation `name` that commands and templates give it. */
@@ -95,9 +98,29 @@ export function textOfPatch(patch: RawResource): string {
 }
 
 /** Prints the content of a patch. */
-export async function runPatchShow(word: string, options: PatchOptions): Promise<void> {
-  const text = textOfPatch(await withState(options, (state) => getPatch(state, word, options)));
-  writeOutput(text.endsWith("\n") ? text : `${text}\n`);
+export async function runPatchShow(
+  word: string,
+  options: PatchOptions & OutputOptions,
+): Promise<void> {
+  const patch = await withState(options, (state) => getPatch(state, word, options));
+  const content = textOfPatch(patch);
+  const text = () => content.endsWith("\n") ? content : `${content}\n`;
+  print(options.output, { ...rowOf(patch.metadata), content }, text);
+}
+
+function rowOf(patch: Metadata, names?: HostNames) {
+  const { scope, target } = scopeOf(patch);
+  return {
+    id: patch.id,
+    name: patch.annotations.name ?? "",
+    cluster: patch.labels[LABEL_CLUSTER] ?? "",
+    scope,
+    target: names?.inText(target) ?? target,
+    enabled: !(LABEL_DISABLED in patch.labels),
+    updated: timeText(patch.updated ?? patch.created),
+    owner: patch.owner,
+    labels: patch.labels,
+  };
 }
 
 /** Returns a test for the patches that select a machine. */
@@ -114,30 +137,24 @@ async function selectorOf(state: State, word: string): Promise<(patch: Metadata)
 
 /** Prints one line for each patch. */
 export async function runPatchList(
-  options: PatchOptions & { readonly machine?: string; readonly output: Format },
+  options: PatchOptions & OutputOptions & { readonly machine?: string; readonly selector?: string },
 ): Promise<void> {
   const { cluster, machine, output } = options;
+  const [selector] = readSelection(options.selector).labelQueries ?? [];
   await withState(options, async (state) => {
     const isWanted = machine === undefined ? () => true : await selectorOf(state, machine);
     const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
-    const patches = (await listPatches(state, cluster)).map(({ metadata }) => metadata)
+    const patches = (await listPatches(state, cluster, selector)).map(({ metadata }) => metadata)
       .filter(isWanted).sort((a, b) => scopeOf(a).rank - scopeOf(b).rank);
     const byCluster = Map.groupBy(patches, ({ labels }) => labels[LABEL_CLUSTER] ?? "");
     const rows = [...byCluster.keys()].sort().flatMap((name) =>
-      (byCluster.get(name) ?? []).map((patch) => {
-        const { scope, target } = scopeOf(patch);
-        return {
-          id: patch.id,
-          name: patch.annotations.name ?? "",
-          cluster: name,
-          scope,
-          target: names?.inText(target) ?? target,
-          enabled: !(LABEL_DISABLED in patch.labels),
-          updated: timeText(patch.updated ?? patch.created),
-          owner: patch.owner,
-        };
-      })
+      (byCluster.get(name) ?? []).map((patch) => rowOf(patch, names))
     );
-    printRows(rows, output, { key: "id", wide: ["updated", "owner"], empty: "no config patches" });
+    printRows(rows, output, {
+      key: "id",
+      wide: ["updated", "owner"],
+      dataOnly: ["labels"],
+      empty: "no config patches",
+    });
   });
 }

@@ -7,8 +7,8 @@ import { formatError } from "../../../base/errors.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { usageError } from "../../usage.ts";
 import { hasChanges } from "./change_set.ts";
-import type { PlanFormat } from "./formats.ts";
 import { printPlan } from "./print.ts";
+import type { Format } from "../output/formats.ts";
 
 /**
  * Prints a plan and sets the exit code as `kubectl diff` does: 0 without changes, 1 with changes,
@@ -16,7 +16,7 @@ import { printPlan } from "./print.ts";
  */
 export async function reportDiff(
   makePlan: () => Promise<ChangePlan>,
-  format: PlanFormat,
+  format: Format,
 ): Promise<void> {
   const plan = await makePlan().catch((error) => {
     throw error instanceof CommanderError ? error : usageError(formatError(error));

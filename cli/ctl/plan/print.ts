@@ -5,8 +5,9 @@
 import { visible } from "../../../base/control_characters.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { writeOutput } from "../../output_write.ts";
-import type { PlanFormat } from "./formats.ts";
 import { type Machines, type Note, type PlanSummary, summarize } from "./summary.ts";
+import { type Format, isData } from "../output/formats.ts";
+import { formatData } from "../output/print.ts";
 
 /** The markup of one format. Text from users and machines only ever passes through it. */
 interface Markup {
@@ -115,9 +116,9 @@ export function formatEffects(plan: ChangePlan): string {
 }
 
 /** Formats a whole plan. The text ends with a line break. */
-export function formatPlan(plan: ChangePlan, format: PlanFormat): string {
+export function formatPlan(plan: ChangePlan, format: Format): string {
   const summary = summarize(plan);
-  if (format === "json") return `${JSON.stringify(summary, undefined, 2)}\n`;
+  if (isData(format)) return formatData(format, summary);
   const markup = format === "markdown" ? MARKDOWN : TEXT;
   const resources = summary.resources.filter(({ outcome }) => outcome !== "unchanged").map((
     { type, id, hostname, outcome, diff },
@@ -137,7 +138,7 @@ export function formatPlan(plan: ChangePlan, format: PlanFormat): string {
 }
 
 /** Prints a whole plan to standard output. */
-export function printPlan(plan: ChangePlan, format: PlanFormat = "text"): void {
+export function printPlan(plan: ChangePlan, format: Format = "text"): void {
   // The exit code reports the result, so a reader that exits early must not end the process.
   writeOutput(formatPlan(plan, format), () => {});
 }

@@ -5,14 +5,9 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ttlOption } from "../account/shared.ts";
 import type { MachineVerb } from "./machines.ts";
-import {
-  commandGroup,
-  listCommand,
-  outputOption,
-  serverCommand,
-  timeoutOption,
-  yesOption,
-} from "../options.ts";
+import { commandGroup, listCommand, serverCommand, yesOption } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
+import { timeoutOption } from "../wait_options.ts";
 
 const ID_HELP = "provider ID";
 
@@ -51,15 +46,16 @@ export function providerCommand(): CommandUnknownOpts {
       .action(async (id, options) => (await import("./status.ts")).runProviderStatus(id, options)),
     providerKeyCommand("create"),
     providerKeyCommand("key"),
-    serverCommand("remove", "remove a provider that has no machines in use, or one machine request")
+    serverCommand("delete", "delete a provider that has no machines in use, or one machine request")
+      .alias("remove")
       .argument("<id>", ID_HELP)
       .option(
         "--request <name>",
-        "remove only this machine request (a machine ordered from the provider), not the provider; its machine leaves its cluster and is deprovisioned",
+        "delete only this machine request (a machine ordered from the provider), not the provider; its machine leaves its cluster and is deprovisioned",
       )
       .option(
         "--force",
-        "remove without waiting for the infrastructure provider to deprovision its machines; they may keep running",
+        "delete without waiting for the infrastructure provider to deprovision its machines; they may keep running",
       )
       .addOption(yesOption())
       .addOption(timeoutOption("10m"))

@@ -19,7 +19,7 @@ import { createClient } from "../../../rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "../machine/name.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { waitFor } from "../live_view.ts";
 
 const CHANGES = {
@@ -98,7 +98,7 @@ export async function runMachinePowerOn(
   word: string,
   options: ConnectOptions & { readonly wait: boolean; readonly timeout: string },
 ): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
     const machineId = await resolveMachine(state, word);
     await createClient(MachineOperationService, channel).powerOn({ machine: machineId });

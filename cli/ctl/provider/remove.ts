@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl provider remove`. @module */
+/** `batuta ctl provider delete`. @module */
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
@@ -14,7 +14,7 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { requireProvider } from "./status.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import { waitFor } from "../live_view.ts";
 
@@ -26,7 +26,7 @@ interface RemoveOptions extends ConnectOptions, ConfirmOptions {
 
 /** Removes a provider, or one request of it. */
 export async function runProviderRemove(id: string, options: RemoveOptions): Promise<void> {
-  const untilMs = Date.now() + readWait("--timeout", options.timeout);
+  const untilMs = Date.now() + readTimeout(options.timeout);
   const { request, force = false } = options;
   await withState(options, async (state) => {
     await requireProvider(state, id);

@@ -27,9 +27,9 @@ import { InfraProviderStatus } from "../../../resources/provider/infra_provider_
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ControllerWait, LABEL_ITEM_TYPE } from "../../../resources/system/controller_wait.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import type { Format } from "../resource/output.ts";
 import { printRows } from "../output/rows.ts";
 import { oneLine, wordsOf } from "../../../base/words.ts";
+import type { Format } from "../output/formats.ts";
 
 type Options = ConnectOptions & { readonly output: Format };
 

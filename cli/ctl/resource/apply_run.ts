@@ -19,17 +19,17 @@ import {
   refusalOf,
 } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
-import type { PlanFormat } from "../plan/formats.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import { type RiskOptions, warnOfRisks } from "../plan/risks.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
 import { applyEach, dryRunEach } from "./apply_each.ts";
+import type { Format } from "../output/formats.ts";
 
 interface ApplyOptions extends FileOptions, RiskOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly allowWipe?: boolean;
-  readonly output?: PlanFormat;
+  readonly output?: Format;
 }
 
 /** A request may have 32 MiB, which includes the metadata of the resources. */
@@ -65,7 +65,7 @@ export async function runApply(options: ApplyOptions): Promise<void> {
 }
 
 /** Prints the plan of files, and sets the exit code as `kubectl diff` does. */
-export function runDiff(options: FileOptions & { readonly output: PlanFormat }): Promise<void> {
+export function runDiff(options: FileOptions & { readonly output: Format }): Promise<void> {
   return reportDiff(
     () =>
       withDrafts(

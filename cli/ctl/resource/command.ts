@@ -2,21 +2,18 @@
 
 /** Declares the commands that work on resources of any type. @module */
 
-import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import {
   acceptRiskOption,
   namespaceOption,
-  outputOption,
+  selectorOption,
   serverCommand,
   typeArgument,
   yesOption,
 } from "../options.ts";
-import { planOutputOption } from "../plan/formats.ts";
 import { allowedDirOption, allowWipeOption } from "../template/options.ts";
-
-function selectorOption() {
-  return new Option("-l, --selector <terms>", "label selector, such as a=b,c!=d,!e,f in (g,h)");
-}
+import { formatOption, outputOption } from "../output/formats.ts";
+import { waitingCommand } from "../wait_options.ts";
 
 function readCommand(name: string, description: string) {
   return serverCommand(name, description).addArgument(typeArgument())
@@ -49,7 +46,9 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .option("--dry-run", "show the server's plan, but change nothing; exit with 1 on a refusal")
       .option("--force", "apply even if a machine would get an invalid configuration")
       .addOption(acceptRiskOption())
-      .addOption(planOutputOption("with --dry-run: print the whole plan in this format"))
+      .addOption(
+        formatOption("with --dry-run: print the whole plan in this format", ["text", "markdown"]),
+      )
       .addOption(allowWipeOption()).addOption(yesOption()).addOption(allowedDirOption())
       .action(async (options) => (await import("./apply_run.ts")).runApply(options)),
     serverCommand(
@@ -57,7 +56,7 @@ export function resourceCommands(): CommandUnknownOpts[] {
       "show what apply would change; exit with 0 if nothing, else 1, 2 on error",
     )
       .requiredOption("-f, --file <path...>", FILE_HELP)
-      .addOption(planOutputOption().default("text" as const))
+      .addOption(outputOption("text", "markdown"))
       .addOption(allowedDirOption())
       .action(async (options) => (await import("./apply_run.ts")).runDiff(options)),
     serverCommand("edit", "edit a resource in $VISUAL or $EDITOR")
@@ -65,12 +64,15 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .argument("<id>", "resource ID")
       .addOption(namespaceOption())
       .action(async (type, id, options) => (await import("./edit.ts")).runEdit(type, id, options)),
-    serverCommand("delete", "delete resources and wait until they are gone")
+    waitingCommand("delete", "delete resources and wait until they are gone", {
+      wait: true,
+      until: "the resources are gone",
+      timeout: "none",
+    })
       .addArgument(typeArgument())
       .argument("[id...]", "resource IDs")
       .addOption(selectorOption())
       .addOption(namespaceOption())
-      .option("--no-wait", "start the deletion and return without waiting for it")
       .addOption(yesOption())
       .action(async (type, ids, options) =>
         (await import("./delete.ts")).runDelete(type, ids, options)
@@ -81,9 +83,6 @@ export function resourceCommands(): CommandUnknownOpts[] {
 /** The command `api-resources`. */
 export function apiResourcesCommand(): CommandUnknownOpts {
   return serverCommand("api-resources", "list the resource types that the server supports")
-    .addOption(
-      new Option("-o, --output <format>", "output format").choices(["table", "name"] as const)
-        .default("table" as const),
-    )
+    .addOption(outputOption("table", "name"))
     .action(async (options) => (await import("./get.ts")).runTypes(options));
 }

@@ -23,16 +23,16 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { deleteChange, planChanges, refusalOf, warnOfOwners } from "../plan/change_set.ts";
 import { untilInterrupted } from "../signal.ts";
 import { resolveType } from "./type_names.ts";
-import { readSelector } from "../usage.ts";
+import { readSelector, readTimeout } from "../usage.ts";
 import { usageError } from "../../usage.ts";
 import { readHostNames, resolveIds } from "../machine/name.ts";
-import { acrossRestarts } from "../live_view.ts";
+import { acrossRestarts, withTimeout } from "../live_view.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 /** Options of `delete`. */
-interface DeleteOptions extends ConnectOptions, ConfirmOptions {
+interface DeleteOptions extends ConnectOptions, ConfirmOptions, WaitOptions {
   readonly namespace?: string;
   readonly selector?: string;
-  readonly wait: boolean;
 }
 
 /** The delay before the command prints the finalizers that block a deletion. */
@@ -55,6 +55,7 @@ export async function runDelete(
     throw usageError("delete needs either IDs or a selector");
   }
   const query = selector === undefined ? undefined : readSelector(selector);
+  const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
     const definition = await resolveType(state, word);
     const namespace = options.namespace ?? definition.namespace;
@@ -78,7 +79,7 @@ export async function runDelete(
           : found[0],
       }, options);
     }
-    await untilInterrupted((signal) => removeAll(state, refs, options.wait, signal));
+    await untilInterrupted((signal) => removeAll(state, refs, options.wait, timeoutMs, signal));
   });
 }
 
@@ -103,17 +104,34 @@ async function removeAll(
   state: State,
   refs: readonly Ref[],
   wait: boolean,
-  signal: AbortSignal,
+  timeoutMs: number,
+  interrupt: AbortSignal,
 ): Promise<void> {
   const queue = [...refs];
-  const work = async (): Promise<void> => {
-    for (let ref = queue.shift(); ref !== undefined; ref = queue.shift()) {
+  const open = new Set(refs);
+  const work = async (signal: AbortSignal): Promise<void> => {
+    for (let ref; !signal.aborted && (ref = queue.shift());) {
       if (wait) await removeOne(state, ref, signal);
       else await state.teardown(ref);
+      if (signal.aborted) return;
+      open.delete(ref);
       console.log(`${ref.type}/${ref.id} ${wait ? "removed" : "marked for removal"}`);
     }
   };
-  await Promise.all(Array.from({ length: PARALLEL }, work));
+  try {
+    await withTimeout(wait ? timeoutMs : Infinity, "The deletion", (timeout) => {
+      const signal = AbortSignal.any([interrupt, timeout]);
+      return Promise.all(Array.from({ length: PARALLEL }, () => work(signal)));
+    });
+  } catch (error) {
+    // The server continues only the deletions that have started.
+    for (const ref of codeOf(error) === "deadlineExceeded" ? open : []) {
+      await state.teardown(ref).catch((cause) => {
+        if (codeOf(cause) !== "notFound") throw cause;
+      });
+    }
+    throw error;
+  }
 }
 
 /** Removes a resource, and prints its finalizers if that takes long. */

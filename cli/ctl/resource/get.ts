@@ -11,13 +11,15 @@ import type { Selection, State, StateEvent } from "../../../cosi/state/state.ts"
 import { type ConnectOptions, withState } from "../connect.ts";
 import { untilInterrupted } from "../signal.ts";
 import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";
-import { readSelector } from "../usage.ts";
+import { readSelection } from "../usage.ts";
 import { usageError } from "../../usage.ts";
 import type { Column } from "../../../resources/text/print.ts";
-import { createPrinter, type Format, type Shown } from "./output.ts";
+import { createPrinter, type Shown } from "./output.ts";
 import { createTable } from "../output/table.ts";
 import { isColorTerminal, writeOutput } from "../../output_write.ts";
 import { hasMachineIds, readHostNames, resolveIds } from "../machine/name.ts";
+import type { Format, OutputOptions } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 /** Options of the commands that show resources. */
 interface GetOptions extends ConnectOptions {
@@ -42,7 +44,7 @@ export async function runGet(
       "only one ID, or all resources of a type, can be watched: pass at most one resource ID with --watch",
     );
   }
-  const selection = selector === undefined ? {} : { labelQueries: [readSelector(selector)] };
+  const selection = readSelection(selector);
   await withState(options, async (state) => {
     const definition = await resolveType(state, word);
     const namespace = options.namespace ?? definition.namespace;
@@ -123,7 +125,7 @@ function toShown({ type, resource, error }: StateEvent): readonly Shown[] {
 
 /** Lists the types of the server. */
 export async function runTypes(
-  options: ConnectOptions & { readonly output: "table" | "name" },
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   const definitions = await withState(options, (state) => listDefinitions(state));
   if (options.output === "name") {
@@ -132,11 +134,16 @@ export async function runTypes(
   const table = createTable(["type", "singular", "namespace", "aliases"], {
     bold: isColorTerminal(),
   });
-  writeOutput(table.render(definitions.map(({ type, displayType, namespace, aliases }) => [
+  const types = definitions.map(({ type, displayType, namespace, aliases }) => ({
     type,
-    displayType,
+    singular: displayType,
     namespace,
     // Aliases with a dot are only prefixes of the full name.
-    aliases.filter((alias) => !alias.includes(".")).join(","),
-  ])));
+    aliases: aliases.filter((alias) => !alias.includes(".")),
+  }));
+  print(
+    options.output,
+    types,
+    () => table.render(types.map((each) => Object.values(each).map(String))),
+  );
 }

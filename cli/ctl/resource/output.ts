@@ -18,11 +18,9 @@ import {
   timeText,
   yamlDocument,
 } from "../../../resources/text/print.ts";
-import type { FORMATS } from "../output/formats.ts";
+import { type DataFormat, type Format, isData } from "../output/formats.ts";
 import { createTable } from "../output/table.ts";
-
-/** A format of `--output`. */
-export type Format = typeof FORMATS[number];
+import { formatData, formatItem } from "../output/print.ts";
 
 /** A resource and, in a watch, its event type. */
 export interface Shown {
@@ -54,17 +52,12 @@ export function createPrinter(
   columns: readonly Column[],
   options: TableOptions & { readonly single: boolean },
 ): ResourcePrinter {
-  switch (format) {
-    case "name":
-      return { print: (batch) => batch.map(({ resource }) => `${nameOf(resource)}\n`).join("") };
-    case "yaml":
-      return yamlPrinter();
-    case "json":
-      return { print: (batch, whole) => printJson(batch, whole && !options.single) };
-    case "table":
-    case "wide":
-      return tablePrinter(format, columns, options);
+  if (format === "yaml") return yamlPrinter();
+  if (isData(format)) {
+    return { print: (batch, whole) => formatBatch(format, batch, whole, options.single) };
   }
+  if (format !== "name") return tablePrinter(format === "wide", columns, options);
+  return { print: (batch) => batch.map(({ resource }) => `${nameOf(resource)}\n`).join("") };
 }
 
 function nameOf({ metadata }: RawResource): string {
@@ -72,11 +65,10 @@ function nameOf({ metadata }: RawResource): string {
 }
 
 function tablePrinter(
-  format: "table" | "wide",
+  wide: boolean,
   columns: readonly Column[],
   { watch, bold, isTerminal = false, ...options }: TableOptions,
 ): ResourcePrinter {
-  const wide = format === "wide";
   const headings = [
     ...(watch ? ["event"] : []),
     "namespace",
@@ -123,22 +115,23 @@ function labelText({ labels }: Metadata): string {
     .join(",");
 }
 
-/** TypeScript's library types do not declare `JSON.rawJSON` yet. */
-const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
-
-function exactNumbers(_: string, value: unknown): unknown {
-  return typeof value === "bigint" ? rawJSON(String(value)) : value;
+/** The data of a resource in JSON. */
+export function documentOf(resource: Pick<RawResource, "metadata" | "yamlSpec">) {
+  return { metadata: metadataObject(resource.metadata), spec: specOf(resource) };
 }
 
-function printJson(batch: readonly Shown[], asList: boolean): string {
+function formatBatch(
+  format: DataFormat,
+  batch: readonly Shown[],
+  isWhole: boolean,
+  isSingle: boolean,
+): string {
   const documents = batch.map(({ resource, event }) => ({
-    ...(event === undefined ? {} : { event }),
-    metadata: metadataObject(resource.metadata),
-    spec: specOf(resource),
+    ...event && { event },
+    ...documentOf(resource),
   }));
-  if (asList) return `${JSON.stringify(documents, exactNumbers, 2)}\n`;
-  const indent = batch.some(({ event }) => event !== undefined) ? undefined : 2;
-  return documents.map((each) => `${JSON.stringify(each, exactNumbers, indent)}\n`).join("");
+  if (isWhole) return formatData(format, isSingle ? documents[0] : documents);
+  return documents.map((each) => formatItem(format, each)).join("");
 }
 
 function yamlPrinter(): ResourcePrinter {

@@ -17,7 +17,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { acknowledgementsOf, applyChanges } from "../plan/change_set.ts";
 import { parseRiskIds } from "../plan/risks.ts";
-import type { Format } from "../resource/output.ts";
+import type { Format } from "../output/formats.ts";
 
 /** Prints the pending risks. Below a table, each is described in full. */
 export async function runRiskList(

@@ -12,9 +12,9 @@ import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
 import { readCount } from "../usage.ts";
 import { type SecretWriteOptions, setSecret } from "./write.ts";
+import type { Format } from "../output/formats.ts";
 
 type Secrets = ReturnType<typeof createClient<typeof SecretService>>;
 

@@ -7,31 +7,34 @@ import {
   acceptRiskOption,
   commandGroup,
   dryRunOption,
-  outputOption,
+  readingCommand,
   serverCommand,
   yesOption,
 } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
-/** The commands `site` and `netboot`. */
-export function siteCommands(): CommandUnknownOpts[] {
+/** The command `site`. */
+export function siteCommand(): CommandUnknownOpts {
   const load = () => import("./site.ts");
-  return [
-    commandGroup("site", "roll out the site's CA bundle, mirrors, time servers and proxy", [
-      serverCommand("status", "show which revision of the site settings each cluster uses")
-        .addOption(outputOption())
-        .action(async (options) => (await load()).runStatus(options)),
-      serverCommand("apply", "preview the site settings on clusters, and start their rollout")
-        .argument("<cluster...>", "cluster names")
-        .option("--revision <number>", 'an earlier revision, or "none" (default: the current one)')
-        .addOption(dryRunOption())
-        .addOption(acceptRiskOption())
-        .addOption(yesOption())
-        .action(async (clusters, options) => (await load()).runApply(clusters, options)),
-    ]),
-    commandGroup("netboot", "boot machines from the network", [
-      serverCommand("dnsmasq", "print a dnsmasq configuration that works beside your DHCP server")
-        .option("--tftp-root <path>", "directory with the iPXE programs", "/usr/lib/ipxe")
-        .action(async (options) => (await import("./dnsmasq.ts")).runDnsmasq(options)),
-    ]),
-  ];
+  return commandGroup("site", "roll out the site's CA bundle, mirrors, time servers and proxy", [
+    serverCommand("status", "show which revision of the site settings each cluster uses")
+      .addOption(outputOption())
+      .action(async (options) => (await load()).runStatus(options)),
+    serverCommand("apply", "preview the site settings on clusters, and start their rollout")
+      .argument("<cluster...>", "cluster names")
+      .option("--revision <number>", 'an earlier revision, or "none" (default: the current one)')
+      .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
+      .addOption(yesOption())
+      .action(async (clusters, options) => (await load()).runApply(clusters, options)),
+  ]);
+}
+
+/** The command `netboot`. */
+export function netbootCommand(): CommandUnknownOpts {
+  return commandGroup("netboot", "boot machines from the network", [
+    readingCommand("dnsmasq", "print a dnsmasq configuration that works beside your DHCP server")
+      .option("--tftp-root <path>", "directory with the iPXE programs", "/usr/lib/ipxe")
+      .action(async (options) => (await import("./dnsmasq.ts")).runDnsmasq(options)),
+  ]);
 }

@@ -5,9 +5,10 @@
 import { CodedError } from "../../../base/errors.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import { Site, SITE_ID } from "../../../resources/site/site.ts";
-import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { print } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** The iPXE program for each client architecture, by dnsmasq's name for it. */
 const PROGRAMS = [
@@ -53,7 +54,9 @@ export function dnsmasqConfig(url: string, networks: readonly string[], tftpRoot
 }
 
 /** Prints the configuration for the server's network boot settings. */
-export function runDnsmasq(options: ConnectOptions & { readonly tftpRoot: string }): Promise<void> {
+export function runDnsmasq(
+  options: ConnectOptions & OutputOptions & { readonly tftpRoot: string },
+): Promise<void> {
   if (!/^\/[^\p{Cc}",#]*$/u.test(options.tftpRoot)) {
     throw usageError('--tftp-root must be an absolute path without quotes, "," or "#"');
   }
@@ -65,6 +68,7 @@ export function runDnsmasq(options: ConnectOptions & { readonly tftpRoot: string
         "Network boot is off: set netboot.enabled in the server's configuration, and restart it",
       );
     }
-    writeOutput(dnsmasqConfig(site.netbootUrl, site.netbootNetworks, options.tftpRoot));
+    const config = dnsmasqConfig(site.netbootUrl, site.netbootNetworks, options.tftpRoot);
+    print(options.output, { config }, () => config);
   });
 }

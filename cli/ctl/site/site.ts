@@ -19,7 +19,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import type { Format } from "../resource/output.ts";
+import type { Format } from "../output/formats.ts";
 
 async function currentRevision(state: State): Promise<string> {
   return (await findResource(state, Site, SITE_ID))?.spec.revision || NO_REVISION;

@@ -2,8 +2,10 @@
 
 /** Declares `batuta ctl fleet` and its subcommands. @module */
 
-import { Argument, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { Argument, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import { commandGroup, dryRunOption, listCommand, serverCommand, yesOption } from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
+import { outputOption } from "../output/formats.ts";
 
 const NAME_HELP = "name of the staged upgrade";
 
@@ -11,12 +13,14 @@ function collect(value: string, values: string[] = []): string[] {
   return [...values, value];
 }
 
-function waitOption() {
-  return new Option("--wait", "follow the progress until the staged upgrade ends or stops");
-}
+const WAITING = { wait: undefined, until: "the staged upgrade ends or stops", timeout: "none" };
 
 function upgradeCommand(): CommandUnknownOpts {
-  return serverCommand("upgrade", "upgrade clusters in waves, across any number of minor versions")
+  return waitingCommand(
+    "upgrade",
+    "upgrade clusters in waves, across any number of minor versions",
+    WAITING,
+  )
     .option("-l, --selector <selector>", "upgrade the clusters whose labels match")
     .option("--cluster <name>", "upgrade this cluster; repeatable", collect)
     .option("--talos <version>", "target Talos version")
@@ -34,7 +38,6 @@ function upgradeCommand(): CommandUnknownOpts {
     .option("--name <name>", `${NAME_HELP} (default: "upgrade-" and a number)`)
     .addOption(dryRunOption())
     .addOption(yesOption())
-    .addOption(waitOption())
     .action(async (options) => (await import("./staged_upgrades.ts")).runUpgrade(options));
 }
 
@@ -54,13 +57,9 @@ export function fleetCommand(): CommandUnknownOpts {
     upgradeCommand(),
     listCommand("list the staged upgrades, newest first")
       .action(async (options) => (await import("./staged_upgrades.ts")).runList(options)),
-    serverCommand("status", "show the waves and clusters of a staged upgrade")
+    waitingCommand("status", "show the waves and clusters of a staged upgrade", WAITING)
       .addArgument(new Argument("[name]", `${NAME_HELP} (default: the newest)`))
-      .addOption(
-        new Option("-o, --output <format>", "output format").choices(["text", "json", "yaml"])
-          .default("text" as const),
-      )
-      .addOption(waitOption())
+      .addOption(outputOption("text"))
       .action(async (name, options) =>
         (await import("./staged_upgrades.ts")).runStatus(name, options)
       ),

@@ -6,12 +6,12 @@ import { create, toJson } from "@bufbuild/protobuf";
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
 import {
   StagedCluster_State as ClusterState,
   type StagedUpgradeInfo,
   StagedUpgradeInfoSchema,
   StagedUpgradeService,
+  type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -27,15 +27,21 @@ import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { isServerAway } from "../live_view.ts";
+import { isServerAway, withTimeout } from "../live_view.ts";
 import { printRows } from "../output/rows.ts";
-import type { Format } from "../resource/output.ts";
-import { readCount, readList, readWait } from "../usage.ts";
+import { readCount, readList, readTimeout, readWait } from "../usage.ts";
 import { formatPlan, formatStatus, rowOf } from "./print.ts";
+import type { Format, OutputOptions } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
 type FleetClient = Client<typeof StagedUpgradeService>;
 
-interface UpgradeOptions extends ConnectOptions, ConfirmOptions {
+interface FollowOptions extends ConnectOptions {
+  readonly wait: boolean | undefined;
+  readonly timeout: string;
+}
+
+interface UpgradeOptions extends FollowOptions, ConfirmOptions {
   readonly selector?: string;
   readonly cluster?: string[];
   readonly talos?: string;
@@ -48,7 +54,6 @@ interface UpgradeOptions extends ConnectOptions, ConfirmOptions {
   readonly allManifests?: boolean;
   readonly name?: string;
   readonly dryRun?: boolean;
-  readonly wait?: boolean;
 }
 
 const NO_SPEC = create(StagedUpgradeSpecSchema);
@@ -88,6 +93,7 @@ function settingsOf(options: UpgradeOptions) {
 /** Shows the plan of a staged upgrade, and starts it. */
 export async function runUpgrade(options: UpgradeOptions): Promise<void> {
   const request = { name: options.name ?? "", settings: settingsOf(options) };
+  const timeoutMs = readTimeout(options.timeout);
   await withFleet(options, async (client) => {
     const { upgrade, fingerprint } = await client.create({ ...request, dryRun: true });
     const { spec = NO_SPEC } = upgrade ?? {};
@@ -102,7 +108,7 @@ export async function runUpgrade(options: UpgradeOptions): Promise<void> {
     writeOutput(
       `staged upgrade "${name}" has started; see "${sh`batuta ctl fleet status ${name}`}"\n`,
     );
-    if (options.wait) await follow(client, name, "text");
+    if (options.wait) await follow(client, name, "text", timeoutMs);
   });
 }
 
@@ -121,12 +127,13 @@ export async function runList(
 /** Shows one staged upgrade, by default the newest. */
 export async function runStatus(
   name: string | undefined,
-  options: ConnectOptions & { readonly output: string; readonly wait?: boolean },
+  options: FollowOptions & OutputOptions,
 ): Promise<void> {
+  const timeoutMs = readTimeout(options.timeout);
   await withFleet(options, async (client) => {
     const info = await find(client, name ?? "");
-    if (options.wait) await follow(client, info.name, options.output);
-    else print(info, options.output);
+    if (options.wait) await follow(client, info.name, options.output, timeoutMs);
+    else printStatus(info, options.output);
   });
 }
 
@@ -166,20 +173,24 @@ async function find(client: FleetClient, name: string): Promise<StagedUpgradeInf
   return info;
 }
 
-function print(info: StagedUpgradeInfo, output: string): void {
-  if (output === "text") return writeOutput(formatStatus(info.name, info.spec ?? NO_SPEC));
-  const json = toJson(StagedUpgradeInfoSchema, info, { alwaysEmitImplicit: true });
-  writeOutput(output === "json" ? `${JSON.stringify(json, undefined, 2)}\n` : writeYaml(json));
+function printStatus(info: StagedUpgradeInfo, output: Format): void {
+  const data = toJson(StagedUpgradeInfoSchema, info, { alwaysEmitImplicit: true });
+  print(output, data, () => formatStatus(info.name, info.spec ?? NO_SPEC));
 }
 
 /** A staged upgrade outlasts a restart of the server, so the watch is opened again. */
-async function* watch(client: FleetClient, name: string): AsyncGenerator<StagedUpgradeInfo> {
-  for (;; await systemClock.sleep(RECONNECT_MS)) {
+async function* watch(
+  client: FleetClient,
+  name: string,
+  signal: AbortSignal,
+): AsyncGenerator<StagedUpgradeInfo> {
+  for (; !signal.aborted; await systemClock.sleep(RECONNECT_MS, signal)) {
     try {
       // A server of release 0.2.0 has only List.
       yield await find(client, name);
-      for await (const { upgrades } of client.watch({ name })) yield* upgrades;
+      for await (const { upgrades } of client.watch({ name }, { signal })) yield* upgrades;
     } catch (error) {
+      if (signal.aborted) return;
       if (!isServerAway(error)) throw error;
       if (codeOf(error) === "unimplemented") continue;
       yield create(StagedUpgradeInfoSchema, { spec: { message: "waiting for the server" } });
@@ -188,12 +199,37 @@ async function* watch(client: FleetClient, name: string): AsyncGenerator<StagedU
 }
 
 /** Waits for the end of a staged upgrade, and fails unless it has completed without a failure. */
-async function follow(client: FleetClient, name: string, output: string): Promise<void> {
+async function follow(
+  client: FleetClient,
+  name: string,
+  output: Format,
+  timeoutMs: number,
+): Promise<void> {
+  // An upgrade that has ended is a result even with a timeout of zero.
+  const first = await find(client, name).catch((error) => {
+    if (!isServerAway(error)) throw error;
+  });
+  await withTimeout(
+    first?.spec && isOver(first.spec) ? Infinity : timeoutMs,
+    `Staged upgrade "${name}"`,
+    (signal) => untilOver(watch(client, name, signal), name, output),
+  );
+}
+
+function isOver(spec: StagedUpgradeSpec): boolean {
+  return hasEnded(spec) || spec.phase === Phase.FAILED;
+}
+
+async function untilOver(
+  updates: AsyncIterable<StagedUpgradeInfo>,
+  name: string,
+  output: Format,
+): Promise<void> {
   let shown = "";
-  for await (const info of watch(client, name)) {
+  for await (const info of updates) {
     const { spec = NO_SPEC } = info;
-    if (hasEnded(spec) || spec.phase === Phase.FAILED) {
-      print(info, output);
+    if (isOver(spec)) {
+      printStatus(info, output);
       const failed = clustersIn(spec, ClusterState.FAILED).map(({ name }) => name);
       if (spec.phase === Phase.COMPLETED && failed.length === 0) return;
       const end = spec.phase === Phase.COMPLETED

@@ -9,12 +9,13 @@ import { readExisting } from "../../../templates/existing.ts";
 import { faultsOf } from "../../../templates/faults.ts";
 import { readClusterName } from "../../../templates/load.ts";
 import { usageError } from "../../usage.ts";
-import { followProgress, type WaitOptions } from "../cluster/progress.ts";
-import { runClusterStatus } from "../cluster/status.ts";
-import { type ConnectOptions, withState } from "../connect.ts";
+import { followProgress } from "../cluster/progress.ts";
+import { runClusterStatus, type StatusOptions } from "../cluster/status.ts";
+import { withState } from "../connect.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { findTemplates, nameOfFile } from "./files.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 interface OneTemplate {
   readonly file: string;
@@ -34,7 +35,7 @@ function clusterOf({ file }: OneTemplate): string {
 
 /** Waits until the cluster of a template is ready. */
 export function runTemplateStatus(
-  options: OneTemplate & ConnectOptions & { readonly wait: string },
+  options: OneTemplate & StatusOptions,
 ): Promise<void> {
   return runClusterStatus(clusterOf(options), options);
 }
@@ -43,7 +44,7 @@ export function runTemplateStatus(
 export async function runTemplateDelete(
   options: OneTemplate & ReviewOptions & WaitOptions,
 ): Promise<void> {
-  const timeoutMs = readWait("--timeout", options.timeout);
+  const timeoutMs = readTimeout(options.timeout);
   const cluster = clusterOf(options);
   await withState(options, async (state, channel) => {
     const changes = planDeletion(await readExisting(state, { cluster }));

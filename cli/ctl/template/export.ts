@@ -11,8 +11,11 @@ import { replacePrivateFile } from "../../replace_file.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { parseValues } from "../../../lang/yaml/value.ts";
+import { formatData } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
-interface ExportCommandOptions extends ConnectOptions, ExportOptions {
+interface ExportCommandOptions extends ConnectOptions, OutputOptions, ExportOptions {
   readonly cluster?: string;
   readonly file?: string;
   readonly force?: boolean;
@@ -45,6 +48,12 @@ export async function runExport(
       `batuta: warning: patch "${id}" stays disabled in this cluster, but a new cluster from the template would apply it`,
     );
   }
-  if (file === "-") writeOutput(writeTemplate(documents));
-  else replacePrivateFile(file, writeTemplate(documents));
+  const { output } = options;
+  const template = writeTemplate(documents);
+  // A template is YAML already.
+  const text = isData(output) && output !== "yaml"
+    ? formatData(output, parseValues(template))
+    : template;
+  if (file === "-") writeOutput(text);
+  else replacePrivateFile(file, text);
 }

@@ -12,17 +12,29 @@ import type { RenderedResource } from "../../../templates/render.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { findTemplates, loadTemplates, type TemplateOptions } from "./files.ts";
+import { documentOf } from "../resource/output.ts";
+import { parseValues } from "../../../lang/yaml/value.ts";
+import { formatData, print } from "../output/print.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 
 /** Checks templates and the files that they name. */
-export async function runValidate(options: TemplateOptions): Promise<void> {
+export async function runValidate(options: TemplateOptions & OutputOptions): Promise<void> {
   const { templates } = await loadTemplates(findTemplates(options), options);
-  for (const { cluster } of templates) console.log(`the template of cluster ${cluster} is valid`);
+  const rows = templates.map(({ cluster, resources }) => ({
+    cluster,
+    resources: resources.length,
+  }));
+  print(
+    options.output,
+    rows,
+    () => rows.map(({ cluster }) => `the template of cluster ${cluster} is valid\n`).join(""),
+  );
 }
 
-function documentOf({ metadata, protoSpec }: RenderedResource): string {
+function withYaml({ metadata, protoSpec }: RenderedResource) {
   const { schema } = typeOf(metadata);
   const yamlSpec = encodeYamlSpec(schema, fromBinary(schema, protoSpec));
-  return yamlDocument({ metadata, yamlSpec });
+  return { metadata, yamlSpec };
 }
 
 function manifestsNamed(resources: readonly RenderedResource[], name: string): string {
@@ -40,13 +52,20 @@ function manifestsNamed(resources: readonly RenderedResource[], name: string): s
 
 /** Prints the resources of templates, or the Kubernetes objects of one manifest. */
 export async function runRender(
-  options: TemplateOptions & { readonly manifest?: string },
+  options: TemplateOptions & OutputOptions & { readonly manifest?: string },
 ): Promise<void> {
   const { templates } = await loadTemplates(findTemplates(options), options);
   const resources = templates.flatMap(({ resources }) => resources);
-  writeOutput(
-    options.manifest === undefined
-      ? resources.map(documentOf).join("---\n")
-      : manifestsNamed(resources, options.manifest),
-  );
+  // The text is YAML already, in the form that other commands read.
+  const format = options.output === "yaml" ? "text" : options.output;
+  if (options.manifest === undefined) {
+    const printed = resources.map(withYaml);
+    return writeOutput(
+      isData(format)
+        ? formatData(format, printed.map(documentOf))
+        : printed.map(yamlDocument).join("---\n"),
+    );
+  }
+  const text = manifestsNamed(resources, options.manifest);
+  writeOutput(isData(format) ? formatData(format, parseValues(text)) : text);
 }

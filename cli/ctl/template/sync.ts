@@ -17,25 +17,25 @@ import { waitFor } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
-import type { PlanFormat } from "../plan/formats.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
-import { readWait } from "../usage.ts";
+import { readTimeout } from "../usage.ts";
 import { findTemplates, loadTemplates, type TemplateOptions } from "./files.ts";
 import { DELETION_TIMEOUT } from "./options.ts";
 import { reportRollouts } from "./rollouts.ts";
 import { isRecord, namesOf, planTemplates, type SyncPlan, type SyncRequest } from "./plan.ts";
+import type { Format } from "../output/formats.ts";
 
 /** The options of a sync. */
 export interface TemplateSyncOptions extends SyncOptions, RiskOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly allowWipe?: boolean;
-  readonly output?: PlanFormat;
+  readonly output?: Format;
   /** Whether to wait for deletions. By default, only if further changes depend on them. */
   readonly wait?: boolean;
   readonly timeout?: string;
-  /** How long to wait for the rollouts. By default, they are only reported. */
-  readonly waitReady?: string;
+  /** Whether to wait for the rollouts too. By default, they are only reported. */
+  readonly waitsForRollouts?: boolean;
 }
 
 /** How often a sync plans again because a controller changed a resource in the meantime. */
@@ -144,15 +144,15 @@ export async function syncTemplates(
   request: SyncRequest,
   options: TemplateSyncOptions,
 ): Promise<void> {
-  const timeoutMs = readWait("--timeout", options.timeout ?? DELETION_TIMEOUT);
+  const timeoutMs = readTimeout(options.timeout ?? DELETION_TIMEOUT);
   if (options.dryRun) {
     const { plan } = await planTemplates(request, options);
     printPlan(plan, options.output);
     return checkAccepted(plan, options);
   }
-  const { waitReady } = options;
-  const readyMs = waitReady === undefined ? undefined : readWait("--wait-ready", waitReady);
-  await reportRollouts(request, await syncInRounds(request, options, timeoutMs), readyMs);
+  const untilMs = Date.now() + timeoutMs;
+  const sets = await syncInRounds(request, options, timeoutMs);
+  await reportRollouts(request, sets, options.waitsForRollouts ? untilMs - Date.now() : undefined);
 }
 
 /** Returns the comparisons of the first round. */
@@ -221,14 +221,17 @@ async function withTemplates<T>(
 
 /** Runs `batuta ctl template sync`. */
 export function runSync(
-  options: TemplateOptions & ConnectOptions & TemplateSyncOptions,
+  options: TemplateOptions & ConnectOptions & Omit<TemplateSyncOptions, "wait"> & {
+    readonly wait: boolean | undefined;
+  },
 ): Promise<void> {
-  return withTemplates(options, (request) => syncTemplates(request, options));
+  const waits = { wait: options.wait !== false, waitsForRollouts: options.wait === true };
+  return withTemplates(options, (request) => syncTemplates(request, { ...options, ...waits }));
 }
 
 /** Runs `batuta ctl template diff`, with the exit codes of `kubectl diff`. */
 export function runTemplateDiff(
-  options: TemplateOptions & ConnectOptions & SyncOptions & { readonly output: PlanFormat },
+  options: TemplateOptions & ConnectOptions & SyncOptions & { readonly output: Format },
 ): Promise<void> {
   return reportDiff(
     () => withTemplates(options, (request) => diffTemplates(request, options)),

@@ -4,7 +4,8 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { commandGroup, listCommand, outputOption, serverCommand } from "../options.ts";
+import { commandGroup, listCommand, serverCommand } from "../options.ts";
+import { outputOption } from "../output/formats.ts";
 
 /** The command `token`. */
 export function tokenCommand(): CommandUnknownOpts {
@@ -16,7 +17,7 @@ export function tokenCommand(): CommandUnknownOpts {
       .option("-r, --role <role>", "highest role of the token (default: the account's role)")
       .option("--cluster <names>", "limit the token to these clusters; repeatable", collect)
       .option("--description <text>", "what the token is for")
-      .addOption(outputOption())
+      .addOption(outputOption("text"))
       .action(async (account, options) => (await load()).runCreate(account, options)),
     listCommand("list tokens with their limits, expiry and last use")
       .argument("[account]", "service account name")
@@ -31,7 +32,7 @@ export function tokenCommand(): CommandUnknownOpts {
     )
       .option("--rule <name>", "the TokenExchangeRule to use, if several accept the job")
       .option("--audience <text>", "audience to request from GitHub (default: the server's URL)")
-      .addOption(outputOption())
+      .addOption(outputOption("text"))
       .action(async (options) => (await load()).runExchange(options)),
   ]);
 }

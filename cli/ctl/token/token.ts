@@ -16,8 +16,10 @@ import type { ListOptions } from "../account/shared.ts";
 import { type ConnectOptions, connectTo, loginOf, withState } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
 import { requireTls } from "../login/bearer.ts";
-import { printDocument, printRows } from "../output/rows.ts";
+import { printRows } from "../output/rows.ts";
 import { readIdToken } from "./id_token.ts";
+import { print } from "../output/print.ts";
+import { isData } from "../output/formats.ts";
 
 interface CreateOptions extends ListOptions {
   readonly ttl?: string;
@@ -52,8 +54,8 @@ function rowOf(info: TokenInfo) {
 /** Standard output has only the token, for `$(…)`. */
 function printIssued({ token, info }: IssuedToken, { output }: ListOptions): void {
   const row = info && rowOf(info);
-  if (printDocument({ token, ...row }, output)) return;
-  writeOutput(`${token}\n`);
+  print(output, { token, ...row }, () => `${token}\n`);
+  if (isData(output)) return;
   console.error(
     `batuta: the token is shown only once and expires at ${row?.expires}; ` +
       `to revoke it, run "${sh`batuta ctl token revoke ${row?.id ?? ""}`}"`,

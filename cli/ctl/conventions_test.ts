@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// The rules of "Add a ctl command" in docs/internals/recipes.md, for every command.
+
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert/strict";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { ctlCommand } from "./command.ts";
+import { listLeaves, printsData } from "./testing.ts";
+import { timeoutOption } from "./wait_options.ts";
+
+const LEAVES = listLeaves();
+
+/** The names of the commands that change something. Any other command counts as one that reads. */
+const ACTIONS = `abort accept acknowledge adopt apply bucket cordon create delete drain edit install
+  key link lock login logout make-default offer pause power-cycle power-on protect readmit reboot
+  recover reject release rename renew replace reset-token restart-service restore resume revert
+  revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock unprotect
+  unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
+
+/** These write a file or speak a protocol of another program. */
+const FOR_OTHER_PROGRAMS = [
+  "autoscaler",
+  "cluster export",
+  "completion",
+  "kubeconfig",
+  "kubetoken get",
+  "support",
+  "talosconfig",
+];
+
+/** The verb to use instead of each synonym. */
+const VERBS: Readonly<Record<string, readonly string[]>> = {
+  create: ["add", "new", "register"],
+  delete: ["remove", "rm", "destroy", "unregister"],
+  list: ["ls", "backups"],
+  show: ["describe", "inspect", "info", "view"],
+  pause: ["suspend"],
+  resume: ["unpause", "unsuspend", "continue"],
+};
+
+function flagsOf(command: CommandUnknownOpts): string[] {
+  return command.options.filter(({ hidden }) => !hidden).map(({ flags }) => flags);
+}
+
+/** Parses a command line as `ctl` does, and returns what its action would get. */
+function parse(line: string): Record<string, unknown> {
+  const words = line.split(" ");
+  let command = ctlCommand(words[0]);
+  const ctl = command;
+  for (let at = 0; command.commands.length > 0; at++) {
+    const word = words[at] ?? "";
+    const child = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
+    ok(child, line);
+    command = child;
+  }
+  command.action(() => {}).exitOverride().configureOutput({ writeErr: () => {} });
+  ctl.parse(words, { from: "user" });
+  return { name: command.name(), args: command.args.join(), ...command.opts() };
+}
+
+function assertParses(line: string, expected: Record<string, unknown>): void {
+  const parsed = parse(line);
+  deepStrictEqual(
+    Object.fromEntries(Object.keys(expected).map((key) => [key, parsed[key]])),
+    expected,
+    line,
+  );
+}
+
+Deno.test("every command that reads prints JSON, YAML and JSONPath", () => {
+  const lacking = [...LEAVES].filter(([, command]) =>
+    !ACTIONS.includes(command.name()) && !printsData(command)
+  );
+  deepStrictEqual(lacking.map(([words]) => words).sort(), FOR_OTHER_PROGRAMS);
+});
+
+Deno.test("each action has one verb", () => {
+  ok(LEAVES.size > 100);
+  for (const [words, command] of LEAVES) {
+    for (const [verb, synonyms] of Object.entries(VERBS)) {
+      ok(!synonyms.includes(command.name()), `"${words}" must be called "${verb}"`);
+    }
+    const short = flagsOf(command).find((flags) => flags.startsWith("-f,"));
+    if (short !== undefined) match(short, /^-f, --(?:file|follow)\b/, words);
+  }
+  const names = [...LEAVES.values()].map((command) => command.name());
+  deepStrictEqual(ACTIONS.filter((name) => !names.includes(name)), []);
+});
+
+Deno.test("--wait is a switch, and --timeout limits the wait", () => {
+  const all = ["--wait", "--no-wait", "--timeout <duration>"];
+  for (const [words, command] of LEAVES) {
+    const flags = flagsOf(command).filter((each) => /wait|--timeout/.test(each));
+    if (flags.length === 0) continue;
+    deepStrictEqual(flags, flags.length === 1 ? all.slice(-1) : all, words);
+    const timeout = command.options.find(({ long }) => long === "--timeout");
+    strictEqual(timeout?.description, timeoutOption("").description, words);
+  }
+  assertParses("cluster create a", { wait: true, timeout: "30m" });
+  assertParses("cluster create --no-wait --timeout 1m a", { wait: false, args: "a" });
+  assertParses("cluster status a", { wait: undefined });
+  assertParses("cluster status --wait a", { wait: true, args: "a", timeout: "30m" });
+  assertParses("cluster status --timeout 1m", { wait: true, timeout: "1m" });
+  assertParses("cluster upgrade --wait a", { wait: true, args: "a", timeout: "none" });
+  throws(() => parse("cluster status --watch --timeout 1m"), /cannot be used with/);
+});
+
+Deno.test("released spellings mean what they meant", () => {
+  const released = {
+    "cluster status --wait 5m": { wait: true, timeout: "5m", args: "" },
+    "cluster status --wait=5m a": { wait: true, timeout: "5m", args: "a" },
+    "cluster status a --wait 0": { wait: true, timeout: "0", args: "a" },
+    "cluster status -- --wait": { wait: undefined, args: "--wait" },
+    "cluster upgrade --wait 1h a": { wait: true, timeout: "1h", args: "a" },
+    "cluster upgrade a --wait 0s": { wait: false, args: "a" },
+    "template status -f t": { wait: true, timeout: "5m" },
+    "template status --wait 1m -f t": { wait: true, timeout: "1m", file: "t" },
+    "fleet status --wait 2026": { wait: true, timeout: "none", args: "2026" },
+    "source add a b": { name: "create" },
+    "source suspend a": { name: "pause" },
+    "notification remove a": { name: "delete" },
+    "infraprovider remove a": { name: "delete" },
+    "machine remove a": { name: "delete" },
+    "cluster window remove a --all": { name: "delete" },
+    "cluster backup a": { args: "a", timeout: "none" },
+    "cluster backups --deleted": { deleted: true, output: "table" },
+    "jointoken delete a -f": { force: true },
+  };
+  for (const [line, expected] of Object.entries(released)) assertParses(line, expected);
+});
+
+Deno.test("the help is grouped by task, and shows no former spelling", () => {
+  const ctl = ctlCommand();
+  for (const group of [ctl, ...ctl.commands]) {
+    const help = group.helpInformation();
+    doesNotMatch(help, /\w\|\w|^ {2}backups /m, group.name());
+    if (group.commands.length > 12) doesNotMatch(help, /^Commands:/m, group.name());
+  }
+});
+
+Deno.test("a mistake in --output is reported before the command runs", () => {
+  throws(() => parse("cluster list -o xml"), /Allowed choices are table, wide, name, json, yaml, /);
+  throws(() => parse("cluster list -o jsonpath=.name"), /needs a path in braces/);
+  throws(() => parse("cluster pause -o jsonpath={.a"), /needs "\}" at the end/);
+});

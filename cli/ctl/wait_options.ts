@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The options of the commands that wait. They mean the same everywhere: `--wait` returns when the
+ * operation has finished, `--no-wait` returns at once, and `--timeout` limits the wait.
+ *
+ * @module
+ */
+
+import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { parseDuration } from "../../lang/duration.ts";
+import type { ConnectOptions } from "./connect.ts";
+import { serverCommand } from "./options.ts";
+
+/** The options of a command that waits by default. */
+export interface WaitOptions {
+  readonly wait: boolean;
+  readonly timeout: string;
+}
+
+/** The option `--timeout`. A command that cannot finish without waiting has only this one. */
+export function timeoutOption(fallback: string) {
+  return new Option(
+    "--timeout <duration>",
+    'fail after waiting this long; "none" sets no limit',
+  ).default(fallback);
+}
+
+/**
+ * A command with all three options.
+ *
+ * @param wait `true` if it waits by default. Otherwise `--timeout` implies `--wait`.
+ */
+export function waitingCommand<Default extends true | undefined>(
+  name: string,
+  description: string,
+  { wait, until, timeout }: { wait: Default; until: string; timeout: string },
+): Command<[], ConnectOptions & { wait: boolean | Default; timeout: string }> {
+  const command = serverCommand(name, description);
+  command.addOption(new Option("--wait", `wait until ${until}`).default(wait));
+  command.option("--no-wait", "return without waiting");
+  command.addOption(timeoutOption(timeout).implies({ wait: true }));
+  // Commander cannot infer a type from a generic default.
+  return command as ReturnType<typeof waitingCommand<Default>>;
+}
+
+/**
+ * Also accepts `--wait DURATION` of release 0.2.0. Any other word after `--wait` is an argument.
+ *
+ * @param zero What a duration of zero stood for.
+ */
+export function withWaitDuration(
+  command: CommandUnknownOpts,
+  zero: "--no-wait" | "--timeout=0",
+): CommandUnknownOpts {
+  for (const option of command.options.filter(({ long }) => long === "--wait")) {
+    option.optional = true;
+    option.argParser(() => true);
+  }
+  const parseOptions = command.parseOptions.bind(command);
+  command.parseOptions = (typed) => {
+    const args = [...typed];
+    for (let at = 0; at < args.length && args[at] !== "--"; at++) {
+      const [flag, attached] = args[at]?.split(/=(.*)/s) ?? [];
+      if (flag !== "--wait") continue;
+      const next = args[at + 1] ?? "";
+      // A number without a unit is a mistaken duration, which `--timeout` then reports.
+      const isDuration = parseDuration(next) !== undefined || /^\d+$/.test(next);
+      const duration = attached ?? (isDuration ? args.splice(at + 1, 1)[0] : undefined);
+      // With "=", the option does not take the next word.
+      if (duration === undefined) args[at] = "--wait=";
+      else args[at] = parseDuration(duration) === 0 ? zero : `--timeout=${duration}`;
+    }
+    return parseOptions(args);
+  };
+  return command;
+}

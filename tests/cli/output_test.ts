@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// Runs every command that has `--output json` against a server with a cluster, and the commands for
+// labels, cordons and reboots. They run in this process, because there are many.
+
+import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { ctlCommand } from "../../cli/ctl/command.ts";
+import { listLeaves, printsData } from "../../cli/ctl/testing.ts";
+import { findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
+import { TALOS_VERSION, within } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
+
+/** Returns the standard output of a command line. */
+async function run(endpoint: string, line: string): Promise<string> {
+  const [{ log, error }, { writeSync }] = [console, Deno.stdout];
+  let output = "";
+  Object.assign(console, { log: (text: string) => output += `${text}\n`, error: () => {} });
+  Deno.stdout.writeSync = (bytes) => {
+    output += new TextDecoder().decode(bytes);
+    return bytes.length;
+  };
+  try {
+    const ctl = ctlCommand();
+    for (const group of ctl.commands) {
+      for (const each of [group, ...group.commands]) each.exitOverride();
+    }
+    await ctl.parseAsync(["--endpoint", endpoint, ...line.split(" "), "--yes"], { from: "user" });
+    return output;
+  } finally {
+    Object.assign(console, { log, error });
+    Deno.stdout.writeSync = writeSync;
+    Deno.exitCode = 0;
+  }
+}
+
+/** These never end, or need a setup that the tests of their features have. */
+const NOT_RUN = [
+  ...["watch", "source status", "fleet status", "provider status", "netboot dnsmasq", "media"],
+  ...["disk recovery-key", "disk passphrase", "token create", "token exchange"],
+  ...["token list", "user list", "serviceaccount list", "audit"],
+];
+
+Deno.test("ctl works in scripts", async (test) => {
+  await using cleanup = new AsyncDisposableStack();
+  const { server, state, world, machines: [machine] } = await startSite(cleanup, 1);
+  ok(machine);
+  const { uuid } = machine;
+  const folder = await Deno.makeTempDir();
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+  const ctl = (line: string) => run(`http://127.0.0.1:${server.apiPort}`, line);
+  const json = async (line: string) => JSON.parse(await ctl(`${line} -o json`));
+  await untilInventoried(state, uuid);
+  await Deno.writeTextFile(`${folder}/patch.yaml`, "machine: {nodeLabels: {a: b}}\n");
+  await ctl(
+    `cluster create ${CLUSTER} --talos ${TALOS_VERSION} --label env=prod,eu --patch @${folder}/patch.yaml`,
+  );
+  await ctl(`template export -f ${folder}/t.yaml`);
+
+  await test.step("every command that reads prints one JSON value, and applies a template", async (test) => {
+    const file = `-f ${folder}/t.yaml`;
+    const [{ fingerprint }] = await json("jointoken list");
+    const values: Record<string, string> = {
+      cluster: CLUSTER,
+      machine: uuid,
+      type: "cluster",
+      id: CLUSTER,
+      patch: "patch",
+      token: fingerprint,
+    };
+    const options: Record<string, string> = {
+      "apply": `${file} --dry-run`,
+      "logs": "--tail 1",
+      "machine logs": "--tail 1",
+      "cluster window create": "--cron @daily --for 1h",
+      "cluster window delete": "--all",
+    };
+    for (const [words, command] of listLeaves()) {
+      if (!printsData(command) || NOT_RUN.includes(words)) continue;
+      const needsFile = command.options.some(({ mandatory, short }) => mandatory && short === "-f");
+      const line = [
+        words,
+        ...command.registeredArguments.filter(({ required }) => required)
+          .map((argument) => values[argument.name()]),
+        ...options[words] ? [options[words]] : needsFile ? [file] : [],
+      ].join(" ");
+      await test.step(line, async () => {
+        strictEqual(typeof await json(line), "object");
+        strictEqual(await ctl(`${line} -o jsonpath={"ok"}`), "ok");
+      });
+    }
+  });
+
+  await test.step("added fields have numbers, times and labels", async () => {
+    const [listed] = await json("machine list");
+    strictEqual(listed.memory, `${listed.memoryBytes / 2 ** 30}GiB`);
+    deepStrictEqual([listed.talos, listed.talosVersion], [`v${TALOS_VERSION}`, TALOS_VERSION]);
+    const shown = await json(`machine show ${listed.name}`);
+    strictEqual(shown.labels["omni.sidero.dev/cluster"], CLUSTER);
+    strictEqual(shown.blockDevices[0].sizeBytes, shown.diskBytes);
+    match(shown.joined, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
+    match(await ctl(`machine show ${uuid}`), /^Machine set: +one-control-planes$/m);
+    const { rolledOut, machines, nodes } = await json("cluster status --wait --timeout 3m");
+    deepStrictEqual([rolledOut, machines, nodes[0].uuid], [true, 1, uuid]);
+    strictEqual(await ctl("get cluster -o jsonpath={.items[*].metadata.id}"), CLUSTER);
+    await rejects(ctl(`cluster contract ${CLUSTER} --to v1.13 -o json`), /leave out --to/);
+  });
+
+  await test.step("labels select clusters and patches", async () => {
+    match(await ctl("cluster list"), /LABELS\n.* env=prod,eu\n$/);
+    match(await ctl(`cluster label ${CLUSTER} env=dev eu- tier=1`), /updated/);
+    match(await ctl(`cluster label ${CLUSTER} env=dev`), /unchanged/);
+    deepStrictEqual(await json(`cluster label ${CLUSTER}`), { labels: { env: "dev", tier: "1" } });
+    await within(
+      DEADLINE_MS,
+      "the list has the label",
+      async () => await ctl("cluster list -l env=dev,!eu -o name") === `${CLUSTER}\n`,
+    );
+    deepStrictEqual(await json("cluster list -l env=prod"), []);
+    deepStrictEqual(await json(`patch list -c ${CLUSTER} -l env`), []);
+    await rejects(ctl(`cluster label ${CLUSTER} omni.sidero.dev/x=1`), /reserved/);
+  });
+
+  await test.step("a deletion that takes too long fails, and continues", async () => {
+    const ids = Array.from({ length: 10 }, (_, at) => `class-${at}`);
+    for (const id of ids) {
+      await putResource(state, MachineClass, { id, spec: { matchLabels: ["a"] } });
+    }
+    await rejects(ctl(`delete machineclass ${ids.join(" ")} --timeout 0`), /continues/);
+    const left = await findResources(state, MachineClass);
+    deepStrictEqual(left.filter(({ metadata }) => metadata.phase === "running"), []);
+  });
+
+  await test.step("machine cordon and uncordon change the node", async () => {
+    const isCordoned = () =>
+      [...world.clusters().values()].flatMap(({ nodes }) =>
+        nodes.find(machine.view().hostname) ?? []
+      )[0]?.unschedulable;
+    match(await ctl(`machine cordon ${uuid}`), /is cordoned: node .* gets no new pods/);
+    strictEqual(isCordoned(), true);
+    await ctl(`machine uncordon ${uuid}`);
+    strictEqual(isCordoned(), false);
+  });
+
+  await test.step("cluster reboot says whether it drains, and a typo cancels nothing", async () => {
+    await ctl(`cluster disruptions ${CLUSTER} --drain none --health-checks rook-ceph`);
+    const started = await ctl(`cluster reboot ${CLUSTER} --no-wait`);
+    match(started, /it reboots, once/);
+    doesNotMatch(started, /drain/i);
+    await rejects(ctl(`cluster reboot ${CLUSTER} --cancel --set typo`), /machine set "typo"/);
+    strictEqual((await findResource(state, DisruptionRequest, uuid))?.metadata.phase, "running");
+    match(await ctl(`cluster reboot ${CLUSTER} --cancel --set control-planes`), /: 1\n/);
+  });
+});
