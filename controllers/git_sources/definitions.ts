@@ -168,7 +168,7 @@ function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: Yaml
 
 async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
   const { decryptSops } = await import("../../lang/sops/decrypt.ts");
-  const advice = 'give the source that key with "batuta ctl source add --replace --age-key"';
+  const advice = 'give the source that key with "batuta ctl source create --replace --age-key"';
   return await decryptSops(text, { read: () => ageKey, advice });
 }
 

@@ -72,7 +72,7 @@ export const checkRestoreFrom: Rule<typeof Cluster.schema> = (
       metadata.annotations[ANNOTATION_RESTORE_FROM] === uuid
     );
   if (isInUse || context.find(EtcdBackupKey, uuid) === undefined) {
-    refuse(field, 'must be a UUID from "batuta ctl cluster backups --deleted"', uuid);
+    refuse(field, 'must be a UUID from "batuta ctl backup list --deleted"', uuid);
   }
 };
 
@@ -107,7 +107,7 @@ export const checkBootstrapSpec: Rule<typeof MachineSet.schema> = (
   if (backups.some(({ snapshot }) => snapshot === wanted.snapshot)) return;
   refuse(
     "spec.bootstrapSpec.snapshot",
-    `must be a snapshot listed by "${sh`batuta ctl cluster backups ${cluster}`}"`,
+    `must be a snapshot listed by "${sh`batuta ctl backup list ${cluster}`}"`,
     wanted.snapshot,
   );
 };

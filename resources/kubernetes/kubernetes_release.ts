@@ -49,5 +49,5 @@ export function isReleaseVersion(text: string): boolean {
 /** Ends a message about a version that is not offered. */
 export function howToOffer(version: string): string {
   const shown = isReleaseVersion(version) ? version : "VERSION";
-  return `an Admin can offer it with "${sh`batuta ctl kubernetes-release add ${shown}`}"`;
+  return `an Admin can offer it with "${sh`batuta ctl kubernetes-release offer ${shown}`}"`;
 }

@@ -24,7 +24,7 @@ export const BackupReason = defineReasons({
     description: "The last backup of the server's own state failed.",
     nextStep:
       "Fix the cause that the error names. Batuta retries a scheduled backup automatically.",
-    command: "batuta ctl backup server",
+    command: "batuta ctl backup create --server",
   },
   BackupLocationUnavailable: {
     severity: "actionRequired",

@@ -59,14 +59,14 @@ export const GitSourceReason = defineReasons({
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The git server refused the credentials, or has no such repository or ref.",
-    nextStep: "Correct the URL, ref or credentials with `batuta ctl source add --replace`.",
+    nextStep: "Correct the URL, ref or credentials with `batuta ctl source create --replace`.",
   },
   GitHostKeyChanged: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The SSH server presented a host key that the source does not trust.",
     nextStep:
-      "Verify the new key with the git server's operator, then pass it to `batuta ctl source add --replace --host-key`.",
+      "Verify the new key with the git server's operator, then pass it to `batuta ctl source create --replace --host-key`.",
   },
   GitLimitExceeded: {
     severity: "actionRequired",
@@ -84,7 +84,7 @@ export const GitSourceReason = defineReasons({
     severity: "actionRequired",
     message: (account: string) => `the account "${account}" of the source no longer exists`,
     description: "The account whose permissions a git source uses was removed.",
-    nextStep: "Choose an account with `batuta ctl source add --replace --account`.",
+    nextStep: "Choose an account with `batuta ctl source create --replace --account`.",
   },
   GitOwnershipConflict: {
     severity: "actionRequired",

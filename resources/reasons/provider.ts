@@ -44,7 +44,7 @@ export const ProviderReason = defineReasons({
     severity: "progress",
     message: (provider: string, request: string) =>
       `provider "${provider}" has not destroyed the machine yet; if it never will: ` +
-      ctl("provider", "remove", provider, "--request", request, "--force"),
+      ctl("provider", "delete", provider, "--request", request, "--force"),
     description: "The infrastructure provider is destroying the machine.",
     nextStep:
       "If the provider no longer runs, force the removal. The machine may then be left behind, still running in the provider's infrastructure.",

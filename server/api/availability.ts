@@ -29,7 +29,7 @@ const INSTEAD = new Map<string, string>([
   [
     InfraProvider.type,
     "; infraProviders of the server's configuration names the providers, and " +
-    '"batuta ctl infraprovider key" or "omnictl infraprovider renewkey" makes their keys',
+    '"batuta ctl provider key" or "omnictl infraprovider renewkey" makes their keys',
   ],
 ]);
 

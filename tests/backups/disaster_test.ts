@@ -82,7 +82,10 @@ Deno.test(
     await kubectl("create configmap proof --from-literal=word=before");
     const hasEtcdBackup = async () => /\.snapshot/.test(await run(0, "ctl", "cluster", "backups"));
     await until("etcd is backed up without a schedule of its own", hasEtcdBackup);
-    match(await run(0, "ctl", "backup", "server"), /verified: http:.*\/server\/\w{16}\//);
+    match(
+      await run(0, "ctl", "backup", "create", "--server"),
+      /verified: http:.*\/server\/\w{16}\//,
+    );
     const text = await Deno.readTextFile(config);
 
     await server.stop("SIGKILL");
@@ -112,6 +115,6 @@ Deno.test(
       async () => !/one/.test(await run(0, "ctl", "get", "restorechecks", "-o", "name")),
     );
     ok(await hasEtcdBackup());
-    await run(0, "ctl", "backup", "server");
+    await run(0, "ctl", "backup", "create", "--server");
   },
 );

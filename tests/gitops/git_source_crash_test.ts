@@ -66,7 +66,7 @@ Deno.test("syncs survive a kill while fetching and while writing, and wipe only 
   await repository.commit({ "ssh/classes.yaml": classes(1, "s"), "https/c.yaml": classes(1, "h") });
   const [code, output] = await ctl(
     server,
-    ...["source", "add", "ssh", ssh.remote.url, "--path", "ssh", "--interval", "1h"],
+    ...["source", "create", "ssh", ssh.remote.url, "--path", "ssh", "--interval", "1h"],
     ...["--ssh-key", ssh.keyFile("user")],
   );
   equal(code, 0, output);

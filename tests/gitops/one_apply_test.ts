@@ -123,9 +123,9 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     doesNotMatch(audit, /\/hook/);
   });
   await test.step("commands name the source that manages a target or a silence", async () => {
-    await ctl("source suspend main");
-    const add = `notification add git --replace --type slack --url ${target.url}`;
-    for (const command of ["notification silence --end git", add, "notification remove git"]) {
+    await ctl("source pause main");
+    const add = `notification create git --replace --type slack --url ${target.url}`;
+    for (const command of ["notification silence --end git", add, "notification delete git"]) {
       const { code, errors } = await run(command);
       equal(code, 0, errors);
       match(errors, /warning: .* git source main manages/);

@@ -43,7 +43,7 @@ Deno.test("a commit upgrades the canary, and the other cluster after it", async 
   await commit(TALOS_VERSION);
   await Deno.writeTextFile(`${directory}/git-ca.pem`, remote.ca);
   await ctl(
-    `source add fleet ${remote.url} --account ci --git-ca ${directory}/git-ca.pem --password-file - ` +
+    `source create fleet ${remote.url} --account ci --git-ca ${directory}/git-ca.pem --password-file - ` +
       "--interval 5s --exclude charts --canary b --soak 0s",
     GIT_PASSWORD,
   );

@@ -125,7 +125,7 @@ Deno.test("an operator can readmit and remove a wiped cluster member", async () 
   machine.wipeDisk();
   machine.powerOn();
   match(await refusalOf(state, uuid), new RegExp(`batuta ctl machine readmit ${uuid}`));
-  const [removed, why] = await ctl(server, "machine", "remove", uuid);
+  const [removed, why] = await ctl(server, "machine", "delete", uuid);
   strictEqual(removed, 1);
   match(why, /belongs to cluster "one".*machinesetnode/s);
 
@@ -135,7 +135,7 @@ Deno.test("an operator can readmit and remove a wiped cluster member", async () 
   strictEqual(machine.view().stage, "maintenance");
 
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: "one" });
-  const [code, output] = await ctl(server, "machine", "remove", machine.view().hostname);
+  const [code, output] = await ctl(server, "machine", "delete", machine.view().hostname);
   strictEqual(code, 0, output);
   strictEqual((await listResources(state, MachineStatus)).length, 0);
   machine.reboot();
@@ -158,7 +158,7 @@ Deno.test("an installed image has no join token, and its machine returns after a
   strictEqual(machine.view().stage, "maintenance");
 
   // Without its Link the machine is unknown, and needs a readmission.
-  strictEqual((await ctl(server, "machine", "remove", uuid))[0], 0);
+  strictEqual((await ctl(server, "machine", "delete", uuid))[0], 0);
   machine.reboot();
   await within(DEADLINE_MS, "the machine is refused", async () => {
     return (await listResources(state, StrangerRefusal)).length > 0;

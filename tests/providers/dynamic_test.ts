@@ -171,14 +171,14 @@ async function replaces({ server: { state }, admin, cloud }: Run): Promise<void>
 
 async function replacesControlPlane({ server: { state }, batuta, cloud }: Run): Promise<void> {
   const [old = ""] = cloud.machines.keys();
-  await batuta(`ctl provider remove lab --request ${old} --timeout 4m`);
+  await batuta(`ctl provider delete lab --request ${old} --timeout 4m`);
   await untilReady(state, 1);
   deepStrictEqual([cloud.machines.has(old), cloud.made], [false, 2]);
 }
 
 async function removesCluster({ server: { state }, admin, batuta, cloud }: Run): Promise<void> {
   match(
-    await batuta("ctl provider remove lab --force", 1),
+    await batuta("ctl provider delete lab --force", 1),
     /still has machine classes \(lab\).*machine requests/,
   );
   await admin.state.teardown(refOf(Cluster, "one"));
@@ -210,13 +210,13 @@ async function outlivesProvider(
   await provider.kill();
   await admin.state.teardown(refOf(MachineRequestSet, "pool"));
   await untilNone(state, ClusterMachineRequestStatus);
-  const advice = /batuta (ctl provider remove lab --request \S+ --force)/.exec(
+  const advice = /batuta (ctl provider delete lab --request \S+ --force)/.exec(
     await batuta("ctl explain machinerequestset pool"),
   );
   match(await batuta(advice?.[1] ?? ""), /may still exist/);
   strictEqual(state.snapshot(MachineRequest).length, 1);
   match(await batuta("key provider lab"), /OMNI_SERVICE_ACCOUNT_KEY=/);
-  await batuta("ctl provider remove lab --force");
+  await batuta("ctl provider delete lab --force");
   await untilNone(
     state,
     InfraProvider,

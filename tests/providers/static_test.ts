@@ -177,7 +177,7 @@ async function changesCluster({ server: { state }, admin, board, id }: Run): Pro
 
 async function ends(run: Run): Promise<void> {
   const { server: { state }, admin, batuta } = run;
-  match(await batuta("ctl provider remove metal", 1), /machines in clusters/);
+  match(await batuta("ctl provider delete metal", 1), /machines in clusters/);
   await admin.state.teardown(refOf(Cluster, "two"));
   await untilNone(state, Cluster);
   await until(
@@ -185,7 +185,7 @@ async function ends(run: Run): Promise<void> {
     "it is wiped",
     () => run.board.history.at(-1) === "wipe" && !run.board.machine,
   );
-  await batuta("ctl provider remove metal");
+  await batuta("ctl provider delete metal");
   await untilNone(
     state,
     Link,

@@ -92,7 +92,7 @@ async function holdChanges(site: Site): Promise<void> {
   assert.doesNotMatch(diffs, /hunter2/);
   await expectOutput(site, `machine reboot ${other.uuid}`, /paused.*--now/, 1);
 
-  const add = "cluster window add --cron";
+  const add = "cluster window create --cron";
   await expectOutput(
     site,
     `${add} 0~25~*~*~* --for 32d --time-zone Mars`,

@@ -79,7 +79,7 @@ Deno.test(
     const name = (await findResource(state, JoinToken, JOIN_TOKEN))?.spec.name ?? "";
     const expirationTime = timestampFromMs(Date.now() + 86_400_000);
     await putResource(state, JoinToken, { id: JOIN_TOKEN, spec: { name, expirationTime } });
-    strictEqual((await ctl(server, "backup", "server"))[0], 0);
+    strictEqual((await ctl(server, "backup", "create", "--server"))[0], 0);
 
     await Deno.writeTextFile(`${home}/editor`, `#!/bin/sh\nsed -i s/${TYPO}/maxPods/ "$1"\n`, {
       mode: 0o700,

@@ -68,7 +68,7 @@ Deno.test("a state on etcd is backed up, also before a migration, and restored (
     return image.format;
   };
   for (const label of ["one", "two", "three"]) await writeClass(server, label);
-  strictEqual((await ctl(server, "backup", "server"))[0], 0);
+  strictEqual((await ctl(server, "backup", "create", "--server"))[0], 0);
   await writeClass(server, "later");
   await server.end("SIGTERM");
   match(await restore(1, folder, ...config), /etcd has a state already/);
@@ -110,7 +110,7 @@ Deno.test("a restore replaces the configuration of a fresh install only on reque
   await Deno.writeTextFile(`${folder}/key`, `\uFEFF${server.stateKey}\r\n`);
   const args = [folder, "--config", server.configPath, "--key", `${folder}/key`];
   await writeClass(server, "one");
-  strictEqual((await ctl(server, "backup", "server"))[0], 0);
+  strictEqual((await ctl(server, "backup", "create", "--server"))[0], 0);
   await writeClass(server, "later");
   await Deno.writeTextFile(`${home}/fresh-key`, new Uint8Array(32).fill(9).toBase64());
   change(server, { "state.key": { file: `${home}/fresh-key` } });

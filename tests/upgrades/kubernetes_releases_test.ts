@@ -122,10 +122,10 @@ Deno.test("an Admin adds and withdraws a release while the registry hangs", asyn
   for (const id of ["a", "b"]) {
     await Deno.writeTextFile(`${directory.path}/${id}.yaml`, cluster(id));
   }
-  const refusal = /is not offered.*"batuta ctl kubernetes-release add 1\.34\.3"/;
+  const refusal = /is not offered.*"batuta ctl kubernetes-release offer 1\.34\.3"/;
   match(await fail("batuta ctl apply -f a.yaml --yes"), refusal);
-  match(await fail("batuta ctl kubernetes-release add 1.60.0"), /no offered Talos version/);
-  match(await run("batuta ctl kubernetes-release add v1.34.3"), /1\.34\.3 is offered/);
+  match(await fail("batuta ctl kubernetes-release offer 1.60.0"), /no offered Talos version/);
+  match(await run("batuta ctl kubernetes-release offer v1.34.3"), /1\.34\.3 is offered/);
   await run("batuta ctl apply -f a.yaml --yes");
   await run("batuta ctl kubernetes-release withdraw 1.34.3");
   match(await fail("batuta ctl apply -f b.yaml --yes"), refusal);

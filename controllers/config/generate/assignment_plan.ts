@@ -191,5 +191,5 @@ function holdersOf(state: StateView, pool: Parameters<typeof placeInPool>[0]): s
     "delete machineassignment",
     assigned,
   ) +
-    note("disconnected, and last seen with one", "machine remove", lost);
+    note("disconnected, and last seen with one", "machine delete", lost);
 }

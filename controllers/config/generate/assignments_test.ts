@@ -118,7 +118,7 @@ Deno.test("an exhausted pool names a lost machine whose last report has one of i
   report("m1", { network: { addresses: ["10.0.0.5/24"] } });
   leave("m1");
   remove("m1", MachineAssignment);
-  match(assign("m4"), /no free address; .*m1.*batuta ctl machine remove m1/);
+  match(assign("m4"), /no free address; .*m1.*batuta ctl machine delete m1/);
   remove("m1", MachineStatus);
   match(assign("m4"), /10.0.0.5\/24$/);
 });

@@ -63,7 +63,7 @@ export function checkEtcdBackups(
   const details = {
     cluster: id,
     isSerious: !isRecent && (isScheduled || settingsOf(metadata).defaultBackups),
-    commands: [sh`batuta ctl cluster backup ${id}`],
+    commands: [sh`batuta ctl backup create ${id}`],
   };
   if (status?.spec.status === Status.Error) {
     return [findingOf(BackupReason.EtcdBackupFailed(status.spec.error), details)];

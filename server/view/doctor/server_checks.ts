@@ -23,7 +23,7 @@ import {
 } from "./finding.ts";
 
 const SET_BUCKET = "batuta ctl backup bucket BUCKET --s3-endpoint URL";
-const BACK_UP = "batuta ctl backup server";
+const BACK_UP = "batuta ctl backup create --server";
 
 /** Checks the backup location, and the backups of the server. */
 export function checkServerBackups({ state, config, configPath, nowMs }: DoctorFacts): Finding[] {
@@ -67,7 +67,7 @@ export function checkServerBackups({ state, config, configPath, nowMs }: DoctorF
 export function checkNotifications({ state }: DoctorFacts): Finding[] {
   if (state.snapshot(NotificationTarget).length > 0) return [];
   return [findingOf(DoctorReason.NotificationTargetMissing("there is no notification target"), {
-    commands: ["batuta ctl notification add on-call --type webhook --url URL"],
+    commands: ["batuta ctl notification create on-call --type webhook --url URL"],
   })];
 }
 

@@ -34,7 +34,7 @@ export const NOTIFICATION_STEPS: Steps = {
     await page.getByLabel("Delay", { exact: true }).fill("0s");
     await assertAccessible(page);
     await page.keyboard.press("Enter");
-    match(await block(page, "Command"), /notification add on-call .*--url-file url\.txt/s);
+    match(await block(page, "Command"), /notification create on-call .*--url-file url\.txt/s);
     const secret = (await confirmPreview(page, "Add", "Signing secret")).trim();
 
     receiver.answer = () => new Response("no_service", { status: 404 });

@@ -54,7 +54,7 @@ export function backupRequest(id: string): Proposal {
     verb: "Back up",
     plan: async (api) => ({
       steps: [await put(api, EtcdManualBackup, id, content)],
-      command: ctl("cluster", "backup", id),
+      command: ctl("backup", "create", id),
       follow: [],
       progress: <BackupProgress id={id} />,
     }),

@@ -83,7 +83,17 @@ export function windowAddition(
   duration: string,
   timeZone: string,
 ): Proposal {
-  const words = ["window", "add", id, "--cron", cron, "--for", duration, "--time-zone", timeZone];
+  const words = [
+    "window",
+    "create",
+    id,
+    "--cron",
+    cron,
+    "--for",
+    duration,
+    "--time-zone",
+    timeZone,
+  ];
   const edit: Edit = (fields) => ({
     ...fields,
     windows: withWindow(fields.windows, { cron, duration, timeZone }),
@@ -94,7 +104,7 @@ export function windowAddition(
 /** Removes the windows that have this cron expression. */
 export function windowRemoval(id: string, cron: string): Proposal {
   const edit: Edit = (fields) => ({ ...fields, windows: withoutWindows(fields.windows, cron) });
-  return proposalOf(`Remove a window of ${id}`, id, ["window", "remove", id, "--cron", cron], edit);
+  return proposalOf(`Remove a window of ${id}`, id, ["window", "delete", id, "--cron", cron], edit);
 }
 
 /** Allows disruptive operations for one hour, regardless of the maintenance windows. */

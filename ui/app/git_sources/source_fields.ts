@@ -119,5 +119,5 @@ export function commandOf({ name, settings, credentials, ...flags }: SourceReque
   const words = Object.entries(options).flatMap(([option, value]) =>
     value === true ? [`--${option}`] : value ? [`--${option}`, value] : []
   );
-  return ctl("source", "add", name, settings.url.trim(), ...words);
+  return ctl("source", "create", name, settings.url.trim(), ...words);
 }

@@ -57,7 +57,7 @@ export function sourceSuspension({ name, suspended: resumes, status }: Source): 
           ...status.destructive,
         ]
         : ["No commit is applied and no drift is undone. The status still lists the differences."],
-      command: ctl("source", verb.toLowerCase(), name),
+      command: ctl("source", resumes ? "resume" : "pause", name),
     }),
   };
 }
@@ -71,7 +71,7 @@ export function sourceRemoval({ name }: Source): Proposal {
     plan: () => ({
       steps: [call(`Remove ${name} and its credentials`, run)],
       notes: ["Its clusters and other resources stay, and are no longer managed from git."],
-      command: ctl("source", "remove", name),
+      command: ctl("source", "delete", name),
     }),
   };
 }

@@ -45,7 +45,7 @@ function removalPlan({ name, queued }: NotificationTargetInfo): Plan {
   return {
     steps: [step],
     notes: [`Its credentials${queued > 0 ? " and its undelivered messages" : ""} are deleted.`],
-    command: ctl("notification", "remove", name),
+    command: ctl("notification", "delete", name),
   };
 }
 

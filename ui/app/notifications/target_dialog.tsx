@@ -82,7 +82,7 @@ function planOf(values: Values, replace: boolean): Plan {
     steps: [step],
     notes: ["The server stores the URL and the secret, and never shows them again."],
     command: ctl(
-      ...["notification", "add", name],
+      ...["notification", "create", name],
       ...Object.entries(options).flatMap(([option, value]) => value ? [`--${option}`, value] : []),
       ...plaintext ? ["--plaintext"] : [],
       ...replace ? ["--replace"] : [],

@@ -31,7 +31,7 @@ const REQUEST: Proposal = {
     steps: [
       await put(api, ServerBackupRequest, SERVER_BACKUP_ID, { spec: { request: newRequestId() } }),
     ],
-    command: ctl("backup", "server"),
+    command: ctl("backup", "create", "--server"),
     follow: [],
   }),
 };

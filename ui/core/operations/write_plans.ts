@@ -145,6 +145,6 @@ export async function planRemoval(api: Lookup, rows: readonly MachineRow[]): Pro
       "Disks are not wiped. A machine that runs from boot media joins again within a few minutes.",
       "An installed machine has no join token, and joins again only after it is readmitted.",
     ],
-    command: plan.steps.map(({ id }) => ctl("machine", "remove", id)).join("\n"),
+    command: plan.steps.map(({ id }) => ctl("machine", "delete", id)).join("\n"),
   };
 }
