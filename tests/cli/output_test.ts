@@ -7,18 +7,23 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { ctlCommand } from "../../cli/ctl/command.ts";
 import { listLeaves, printsData } from "../../cli/ctl/testing.ts";
-import { findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { findResource, findResources, putResource, replaceResource } from "../../cosi/typed.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION, within } from "../support/server_process.ts";
-import { startSite } from "../support/site.ts";
+import { type Site, startSite } from "../support/site.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
 
-/** Returns the standard output of a command line. */
-async function run(endpoint: string, line: string): Promise<string> {
+/** Returns the standard output of a command line, and adds its other lines to `warnings`. */
+async function run(endpoint: string, line: string, warnings: string[]): Promise<string> {
   const [{ log, error }, { writeSync }] = [console, Deno.stdout];
   let output = "";
-  Object.assign(console, { log: (text: string) => output += `${text}\n`, error: () => {} });
+  Object.assign(console, {
+    log: (text: string) => output += `${text}\n`,
+    error: (text: string) => warnings.push(text),
+  });
   Deno.stdout.writeSync = (bytes) => {
     output += new TextDecoder().decode(bytes);
     return bytes.length;
@@ -37,21 +42,98 @@ async function run(endpoint: string, line: string): Promise<string> {
   }
 }
 
-/** These never end, or need a setup that the tests of their features have. */
+/** These never end, or need accounts or a setup that the tests of their features have. */
 const NOT_RUN = [
-  ...["watch", "source status", "fleet status", "provider status", "netboot dnsmasq", "media"],
+  ...["watch", "source status", "provider status", "netboot dnsmasq", "audit"],
   ...["disk recovery-key", "disk passphrase", "token create", "token exchange"],
-  ...["token list", "user list", "serviceaccount list", "audit"],
+  ...["token list", "user list", "serviceaccount list"],
 ];
+
+const NEXT = "1.12.12";
+
+interface Scripted extends Site {
+  readonly folder: string;
+  readonly warnings: string[];
+  ctl(line: string): Promise<string>;
+}
+
+async function waiting({ ctl, folder }: Scripted): Promise<void> {
+  match(await ctl(`template sync -f ${folder}/t.yaml --wait`), /matches its template/);
+  match(await ctl("backup create --timeout 3m"), /created and verified/);
+  const [backup] = JSON.parse(await ctl("cluster backups -o json"));
+  ok(backup.sizeBytes > 0 && Date.parse(backup.created) > 0);
+  await ctl("cluster pause");
+  const upgrade = `fleet upgrade --cluster ${CLUSTER} --talos ${NEXT} --name up --timeout 1s`;
+  await rejects(ctl(upgrade), /"up" did not finish in time; it continues/);
+  await ctl("fleet abort up");
+  await rejects(ctl("fleet status --timeout 3m"), { code: "failedPrecondition" });
+  await rejects(ctl("fleet status --timeout 0"), { code: "failedPrecondition" });
+  await ctl("cluster resume");
+}
+
+async function reading(
+  test: Deno.TestContext,
+  { ctl, folder }: Scripted,
+  uuid: string,
+): Promise<void> {
+  const json = async (line: string) => JSON.parse(await ctl(`${line} -o json`));
+  const file = `-f ${folder}/t.yaml`;
+  const [{ fingerprint }] = await json("jointoken list");
+  const values: Record<string, string> = {
+    cluster: CLUSTER,
+    machine: uuid,
+    type: "cluster",
+    id: CLUSTER,
+    patch: "patch",
+    token: fingerprint,
+    version: TALOS_VERSION,
+  };
+  const options: Record<string, string> = {
+    "apply": `${file} --dry-run`,
+    "logs": "--tail 1",
+    "machine logs": "--tail 1",
+    "cluster window create": "--cron @daily --for 1h",
+    "cluster window delete": "--all",
+  };
+  for (const [words, command] of listLeaves()) {
+    if (!printsData(command) || NOT_RUN.includes(words)) continue;
+    const needsFile = command.options.some(({ mandatory, short }) => mandatory && short === "-f");
+    const line = [
+      words,
+      ...command.registeredArguments.filter(({ required }) => required)
+        .map((argument) => values[argument.name()]),
+      ...options[words] ? [options[words]] : needsFile ? [file] : [],
+    ].join(" ");
+    await test.step(line, async () => {
+      strictEqual(typeof await json(line), "object");
+      strictEqual(await ctl(`${line} -o jsonpath={"ok"}`), "ok");
+    });
+  }
+}
+
+async function ownedLabels({ ctl, state, warnings }: Scripted): Promise<void> {
+  const stored = await findResource(state, Cluster, CLUSTER);
+  ok(stored);
+  const annotations = { ...stored.metadata.annotations, [ANNOTATION_MANAGED_BY_GITOPS]: "flux" };
+  await replaceResource(state, Cluster, stored, { spec: stored.spec, annotations });
+  await ctl(`cluster label ${CLUSTER} owned`);
+  match(warnings.at(-1) ?? "", /that flux manages: its next run may undo the change/);
+}
 
 Deno.test("ctl works in scripts", async (test) => {
   await using cleanup = new AsyncDisposableStack();
-  const { server, state, world, machines: [machine] } = await startSite(cleanup, 1);
-  ok(machine);
-  const { uuid } = machine;
   const folder = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(folder, { recursive: true }));
-  const ctl = (line: string) => run(`http://127.0.0.1:${server.apiPort}`, line);
+  const site = await startSite(cleanup, 1, {
+    versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
+    settings: { etcdBackup: { folder: `${folder}/backups` } },
+  });
+  const { server, state, world, machines: [machine] } = site;
+  ok(machine);
+  const { uuid } = machine;
+  const warnings: string[] = [];
+  const ctl = (line: string) => run(`http://127.0.0.1:${server.apiPort}`, line, warnings);
+  const scripted = { ...site, folder, warnings, ctl };
   const json = async (line: string) => JSON.parse(await ctl(`${line} -o json`));
   await untilInventoried(state, uuid);
   await Deno.writeTextFile(`${folder}/patch.yaml`, "machine: {nodeLabels: {a: b}}\n");
@@ -60,39 +142,9 @@ Deno.test("ctl works in scripts", async (test) => {
   );
   await ctl(`template export -f ${folder}/t.yaml`);
 
-  await test.step("every command that reads prints one JSON value, and applies a template", async (test) => {
-    const file = `-f ${folder}/t.yaml`;
-    const [{ fingerprint }] = await json("jointoken list");
-    const values: Record<string, string> = {
-      cluster: CLUSTER,
-      machine: uuid,
-      type: "cluster",
-      id: CLUSTER,
-      patch: "patch",
-      token: fingerprint,
-    };
-    const options: Record<string, string> = {
-      "apply": `${file} --dry-run`,
-      "logs": "--tail 1",
-      "machine logs": "--tail 1",
-      "cluster window create": "--cron @daily --for 1h",
-      "cluster window delete": "--all",
-    };
-    for (const [words, command] of listLeaves()) {
-      if (!printsData(command) || NOT_RUN.includes(words)) continue;
-      const needsFile = command.options.some(({ mandatory, short }) => mandatory && short === "-f");
-      const line = [
-        words,
-        ...command.registeredArguments.filter(({ required }) => required)
-          .map((argument) => values[argument.name()]),
-        ...options[words] ? [options[words]] : needsFile ? [file] : [],
-      ].join(" ");
-      await test.step(line, async () => {
-        strictEqual(typeof await json(line), "object");
-        strictEqual(await ctl(`${line} -o jsonpath={"ok"}`), "ok");
-      });
-    }
-  });
+  await test.step("waits end with their operation or their timeout", () => waiting(scripted));
+
+  await test.step("every command that reads prints data", (test) => reading(test, scripted, uuid));
 
   await test.step("added fields have numbers, times and labels", async () => {
     const [listed] = await json("machine list");
@@ -123,6 +175,9 @@ Deno.test("ctl works in scripts", async (test) => {
     deepStrictEqual(await json(`patch list -c ${CLUSTER} -l env`), []);
     await rejects(ctl(`cluster label ${CLUSTER} omni.sidero.dev/x=1`), /reserved/);
   });
+
+  await test.step("a label that a GitOps tool may undo gets a warning", () =>
+    ownedLabels(scripted));
 
   await test.step("a deletion that takes too long fails, and continues", async () => {
     const ids = Array.from({ length: 10 }, (_, at) => `class-${at}`);

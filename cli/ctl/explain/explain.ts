@@ -9,6 +9,7 @@ import { resolveIds } from "../machine/name.ts";
 import {
   type Explanation,
   ExplanationSchema,
+  type Incident,
   type Obstacle,
 } from "../../../proto/gen/batuta/view_pb.ts";
 import { create } from "@bufbuild/protobuf";
@@ -34,7 +35,7 @@ export async function runExplain(
 }
 
 function problemOf(obstacle: Obstacle) {
-  const { code, severity, reason, count, refs, since, nextStep, command } = obstacle;
+  const { code, severity, reason, count, refs, since, nextStep, command, incident } = obstacle;
   return {
     code,
     severity,
@@ -44,6 +45,20 @@ function problemOf(obstacle: Obstacle) {
     since: timeOrNull(since * 1000),
     nextStep,
     command,
+    incident: incident === undefined ? null : incidentOf(incident),
+  };
+}
+
+function incidentOf({ headline, component, error, log, patches, autoRevert }: Incident) {
+  return {
+    headline,
+    component,
+    error,
+    log,
+    patches: patches.map(({ id, change, advice }) => (
+      { id, change: change === 0n ? null : Number(change), advice }
+    )),
+    autoRevert,
   };
 }
 
