@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { parse, parseAllDocuments } from "yaml";
 import { formatError } from "../../base/errors.ts";
+import { expandVersion } from "../../cli/leading_options.ts";
 import { LINK_NAMES, subcommandOfLink } from "../../cli/run.ts";
 import { readDocuments } from "../../resources/text/document.ts";
 import { loadProgram } from "../../scripts/docs/cli.ts";
@@ -62,7 +63,7 @@ function refusalOf(line: readonly string[]): [code: string, message: string] | u
   }
   if (program !== "batuta") return undefined;
   try {
-    PROGRAM.parse(args, { from: "user" });
+    PROGRAM.parse(expandVersion(args), { from: "user" });
     return undefined;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
