@@ -66,7 +66,7 @@ Deno.test("commands that wait report what happened", async (test) => {
     await expect(1, "cluster status --wait 1s", /not ready after 1s: .*health gate/);
     await expect(
       1,
-      `template sync -f ${template} --wait-ready 1s`,
+      `template sync -f ${template} --wait --timeout 1s`,
       /not rolled out: .*health gate/,
     );
     await removeResource(state, ConfigPatch, "bad");
