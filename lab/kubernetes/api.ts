@@ -2,7 +2,7 @@
 
 /**
  * The subset of the Kubernetes API that an emulated control plane serves: version, health, nodes,
- * leases, pods and simple objects.
+ * leases, pods, events and simple objects.
  *
  * As on Talos, anonymous access is off: every request needs a client certificate from the cluster's
  * CA. Only `system:masters` may access nodes and pods.
@@ -91,7 +91,9 @@ export function answerKubernetes(
     return failure(400, "BadRequest", "the emulated API has no label selectors");
   }
   if (method === "GET" && path === "/api/v1") return json(200, RESOURCES);
-  if (path.startsWith("/api/v1/") && path.includes("/pods")) return answerPods(request, state.pods);
+  if (/^\/api\/v1(?:\/namespaces\/[^/]+)?\/(?:pods(?:\/|$)|events$)/.test(path)) {
+    return answerPods(request, state.pods, state.nowMs);
+  }
   const match = /^\/api\/v1\/nodes(?:\/([a-z0-9.-]+))?\/?$/.exec(path);
   if (match === null) return (state.objects && answerObjects(request, state.objects)) ?? notFound();
   return match[1] === undefined
@@ -137,9 +139,10 @@ const RESOURCES = {
       singularName: "pod",
       namespaced: true,
       kind: "Pod",
-      verbs: ["list"],
+      verbs: ["get", "list"],
       shortNames: ["po"],
     },
+    { name: "events", singularName: "event", namespaced: true, kind: "Event", verbs: ["list"] },
     {
       name: "pods/eviction",
       singularName: "",

@@ -49,7 +49,10 @@ export class BarePodTable {
 
   /** Answers a request about these pods or their events; `undefined` for any other. */
   answer({ method, path, query, body }: KubernetesRequest): KubernetesReply | undefined {
-    if (method === "GET" && path === EVENTS) return this.#events(query.get("fieldSelector") ?? "");
+    const selector = query.get("fieldSelector") ?? "";
+    if (method === "GET" && path === EVENTS && selector.includes("involvedObject.uid=")) {
+      return this.#events(selector);
+    }
     const [isPods, name] = PODS.exec(path) ?? [];
     if (isPods === undefined) return undefined;
     if (name === undefined) return method === "POST" ? this.#create(parseTree(body)) : undefined;

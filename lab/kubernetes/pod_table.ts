@@ -26,6 +26,21 @@ export interface Deployment {
   readonly toleratesCordon?: boolean;
   /** Why the API refuses every eviction of its pods: with status 500, or with status 403. */
   readonly evictionError?: "twoBudgets" | "namespaceTerminating";
+  /** The names of further containers. */
+  readonly sidecars?: readonly string[];
+  /** Puts the first container into a crash loop, with this as the end of its log. */
+  readonly crashesWith?: string;
+}
+
+/** A container of a pod. */
+export interface ContainerRecord {
+  readonly name: string;
+  readonly image: string;
+  /** Why it does not run; empty if it does. */
+  readonly waiting: string;
+  readonly restarts: number;
+  /** The end of the log of a run that crashed. */
+  readonly lastWords?: string;
 }
 
 /** A pod as the API shows it. */
@@ -37,6 +52,7 @@ export interface PodRecord {
   readonly node: string;
   readonly owner: "Node" | "DaemonSet" | "ReplicaSet";
   readonly createdMs: number;
+  readonly containers: readonly ContainerRecord[];
   /** The deletion timestamp; absent unless the pod is terminating. */
   readonly endsSinceMs?: number;
 }
@@ -149,34 +165,40 @@ export class PodTable {
           node: "",
           owner: "ReplicaSet",
           createdMs: this.#nowMs(),
+          containers: containersOf(deployment),
         };
         this.#replicas.set(uid, { deployment, pod });
       }
     }
-    for (const [uid, { deployment, pod }] of this.#replicas) {
-      if (pod.node !== "") continue;
-      const node = this.#nodeFor(deployment);
-      if (node !== undefined) {
-        this.#replicas.set(uid, { deployment, pod: { ...pod, node: node.spec.name } });
-      }
+    for (const deployment of this.#deployments) this.#place(deployment);
+  }
+
+  /** Puts each pending pod of a workload on the node that has the fewest of its pods. */
+  #place(deployment: Deployment): void {
+    const byNode = Map.groupBy(this.#replicasOf(deployment), ({ pod }) => pod.node);
+    const loads = this.#nodesFor(deployment)
+      .map(({ spec: { name } }) => ({ name, count: byNode.get(name)?.length ?? 0 }));
+    for (const { pod } of byNode.get("") ?? []) {
+      const [least] = loads.toSorted((a, b) => a.count - b.count);
+      if (least === undefined) return;
+      least.count++;
+      this.#replicas.set(pod.uid, { deployment, pod: { ...pod, node: least.name } });
     }
   }
 
-  /** The schedulable node with the fewest pods of the workload. */
-  #nodeFor(deployment: Deployment): NodeRecord | undefined {
+  #nodesFor(deployment: Deployment): NodeRecord[] {
     const { onControlPlanes = false, toleratesCordon = false } = deployment;
-    const count = ({ spec }: NodeRecord): number =>
-      this.#replicasOf(deployment).filter(({ pod }) => pod.node === spec.name).length;
     return this.#nodes.list()
       .filter(({ spec, unschedulable }) =>
         this.#isAnswering(spec.name) && (toleratesCordon || !unschedulable) &&
         (onControlPlanes || !spec.isControlPlane)
-      )
-      .sort((a, b) => count(a) - count(b))[0];
+      );
   }
 }
 
 function podOf(name: string, node: NodeRecord, owner: PodRecord["owner"]): PodRecord {
+  const { image, waiting, restarts } = node.spec.staticPods?.find((pod) => pod.name === name) ??
+    runningContainer(name);
   return {
     namespace: "kube-system",
     name: `${name}-${node.spec.name}`,
@@ -184,5 +206,15 @@ function podOf(name: string, node: NodeRecord, owner: PodRecord["owner"]): PodRe
     node: node.spec.name,
     owner,
     createdMs: node.createdMs,
+    containers: [{ name, image, waiting, restarts }],
   };
+}
+
+function runningContainer(name: string): ContainerRecord {
+  return { name, image: `registry.example/${name}:1`, waiting: "", restarts: 0 };
+}
+
+function containersOf({ name, sidecars = [], crashesWith }: Deployment): ContainerRecord[] {
+  const crash = crashesWith && { waiting: "CrashLoopBackOff", restarts: 3, lastWords: crashesWith };
+  return [{ ...runningContainer(name), ...crash }, ...sidecars.map(runningContainer)];
 }

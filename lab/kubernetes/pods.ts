@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Pods and their eviction, as an emulated control plane shows them.
+ * Pods with their logs, events and eviction, as an emulated control plane shows them.
  *
  * @module
  */
@@ -14,33 +14,98 @@ import {
   notAllowed,
   notFound,
   parseJson,
-  table,
 } from "./messages.ts";
 import { isTree } from "../machine_config.ts";
-import { timestamp } from "./node_object.ts";
+import { answerLog } from "./container_log.ts";
+import { selectPage } from "./paging.ts";
+import { renderPod, renderPodEvents, renderPodTable } from "./pod_object.ts";
 import type { PodRecord, PodTable } from "./pod_table.ts";
 
 const EVICTION = /^\/api\/v1\/namespaces\/([a-z0-9-]+)\/pods\/([a-z0-9.-]+)\/eviction$/;
 
-/** Lists pods, or evicts one. */
-export function answerPods(
-  { method, path, query, body, wantsTable }: KubernetesRequest,
+const LIST = /^\/api\/v1(?:\/namespaces\/([a-z0-9.-]+))?\/(pods|events)$/;
+const POD = /^\/api\/v1\/namespaces\/([a-z0-9-]+)\/pods\/([a-z0-9.-]+)(\/log)?$/;
+
+const POD_FIELDS = ["spec.nodeName", "status.phase"];
+const EVENT_FIELDS = [
+  ...["kind", "namespace", "name", "uid"].map((field) => `involvedObject.${field}`),
+  ...["reason", "type"],
+];
+
+function list(
+  { path, query, wantsTable }: KubernetesRequest,
   pods: PodTable,
+  nowMs: number,
 ): KubernetesReply {
-  const list = /^\/api\/v1(?:\/namespaces\/([a-z0-9-]+))?\/pods$/.exec(path);
-  if (list !== null) {
-    if (method !== "GET") return notAllowed();
-    const node = /^spec\.nodeName=(.*)$/.exec(query.get("fieldSelector") ?? "")?.[1];
-    const items = pods.list().filter((pod) => node === undefined || pod.node === node)
-      .filter((pod) => list[1] === undefined || pod.namespace === list[1]);
-    if (wantsTable) {
-      const rows = items.map(({ name, namespace, node }) => ({
-        cells: [name, node === "" ? "Pending" : "Running", node],
-        metadata: { name, namespace },
-      }));
-      return json(200, table(["Name", "Status", "Node"], rows));
+  const [, namespace, plural] = LIST.exec(path) ?? [];
+  const records = pods.list().filter((pod) => pod.namespace === (namespace ?? pod.namespace));
+  if (plural === "events") {
+    const events = records.flatMap((pod) => renderPodEvents(pod, nowMs));
+    const page = selectPage(events, query, EVENT_FIELDS, nowMs);
+    return "items" in page ? json(200, { kind: "EventList", apiVersion: "v1", ...page }) : page;
+  }
+  const page = selectPage(records.map(renderPod), query, POD_FIELDS, nowMs);
+  if (!("items" in page)) return page;
+  return json(
+    200,
+    wantsTable ? renderPodTable(page, nowMs) : { kind: "PodList", apiVersion: "v1", ...page },
+  );
+}
+
+/** As in the kubelet, a container that waits for a restart has the log of its last run. */
+function log(
+  pod: PodRecord,
+  query: URLSearchParams,
+  pods: PodTable,
+  nowMs: () => number,
+): KubernetesReply {
+  const refuse = (message: string) => failure(400, "BadRequest", message);
+  const names = pod.containers.map(({ name }) => name);
+  const name = query.get("container") ?? (names.length === 1 ? names[0] : undefined);
+  if (name === undefined) {
+    return refuse(
+      `a container name must be specified for pod ${pod.name}, choose one of: [${names.join(" ")}]`,
+    );
+  }
+  const container = pod.containers.find((each) => each.name === name);
+  if (container === undefined) return refuse(`container ${name} is not valid for pod ${pod.name}`);
+  if (pod.node === "") return refuse(`pod ${pod.name} does not have a host assigned`);
+  const { image, waiting, restarts, lastWords = "exited with code 1" } = container;
+  const isPrevious = query.get("previous") === "true";
+  if (isPrevious && restarts === 0) {
+    return refuse(`previous terminated container "${name}" in pod "${pod.name}" not found`);
+  }
+  if (waiting !== "" && waiting !== "CrashLoopBackOff") {
+    return refuse(`container "${name}" in pod "${pod.name}" is waiting to start: ${waiting}`);
+  }
+  const ending = isPrevious || waiting !== "" ? lastWords : undefined;
+  return answerLog(
+    { image, node: pod.node, startedMs: pod.createdMs, lastWords: ending },
+    query,
+    () => pods.list().some(({ uid }) => uid === pod.uid),
+    nowMs,
+  );
+}
+
+/** Lists pods or their events, reads a pod or its log, or evicts a pod. */
+export function answerPods(
+  request: KubernetesRequest,
+  pods: PodTable,
+  nowMs: () => number,
+): KubernetesReply {
+  const { method, path, query, body } = request;
+  if (LIST.test(path)) return method === "GET" ? list(request, pods, nowMs()) : notAllowed();
+  const [, home, wanted, isLog] = POD.exec(path) ?? [];
+  if (wanted !== undefined) {
+    const pod = pods.list().find(({ namespace, name }) => namespace === home && name === wanted);
+    // `api.ts` serves the mirror pods that a kubelet has reported.
+    if (pod === undefined || pod.owner === "Node" && !isLog) {
+      return failure(404, "NotFound", `pods "${wanted}" not found`);
     }
-    return json(200, { kind: "PodList", apiVersion: "v1", items: items.map(renderPod) });
+    if (method !== "GET") return notAllowed();
+    return isLog
+      ? log(pod, query, pods, nowMs)
+      : json(200, { kind: "Pod", apiVersion: "v1", ...renderPod(pod) });
   }
   const [, namespace, name] = EVICTION.exec(path) ?? [];
   if (namespace === undefined || name === undefined) return notFound();
@@ -103,23 +168,4 @@ function evict(
       );
     }
   }
-}
-
-function renderPod(pod: PodRecord): unknown {
-  const { namespace, name, uid, node, owner, createdMs, endsSinceMs } = pod;
-  return {
-    metadata: {
-      name,
-      namespace,
-      uid,
-      creationTimestamp: timestamp(createdMs),
-      ...(owner === "Node" ? { annotations: { "kubernetes.io/config.mirror": uid } } : {}),
-      ...(endsSinceMs === undefined
-        ? {}
-        : { deletionTimestamp: new Date(endsSinceMs).toISOString() }),
-      ownerReferences: [{ kind: owner, name: owner === "Node" ? node : name, controller: true }],
-    },
-    spec: node === "" ? {} : { nodeName: node },
-    status: { phase: node === "" ? "Pending" : "Running" },
-  };
 }

@@ -90,7 +90,7 @@ Deno.test(
       await server.sees(RUNNING);
       await run(`batuta ctl kubeconfig lab --endpoint ${await server.sees(/of the lab: (\S+),/)}`);
       match(await run("kubectl get nodes"), NODE);
-      match(await run("kubectl get pods -A"), /kube-system +coredns\S+ +Running/);
+      match(await run("kubectl get pods -A"), /kube-system +coredns\S+ +1\/1 +Running/);
       await run(`kubectl cordon ${(await run("kubectl get nodes -o name")).trim()}`);
       match(await run("kubectl get nodes"), /Ready,SchedulingDisabled/);
     }

@@ -34,9 +34,6 @@ export interface Stdio {
   error(text: string): Promise<void>;
 }
 
-/** The interval between two log lines. */
-export const LOG_EVERY_MS = 1_000;
-
 /** The containers of a Pod object. */
 export function containersOf(object: Tree): Container[] {
   const { namespace, name: pod, node } = readPod(object);
@@ -52,11 +49,6 @@ export function containersOf(object: Tree): Container[] {
     environment: asTrees(env).map(({ name, value }) => `${asText(name)}=${asText(value)}`),
     ports: asTrees(ports).map(({ containerPort }) => Number(containerPort)),
   }));
-}
-
-/** A line of the log, counted from 0. */
-export function logLine({ image, node }: Container, index: number): string {
-  return index === 0 ? `emulating ${image} on ${node}\n` : `running for ${index} s\n`;
 }
 
 /** Runs a command and returns its exit code. */

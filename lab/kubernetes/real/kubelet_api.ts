@@ -7,22 +7,15 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 import { listenTcp } from "../../../rpc/stream/tcp.ts";
 import { wrapTlsServer } from "../../../rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../../talos/config/secrets/pki.ts";
+import { answerLog } from "../container_log.ts";
 import { type HttpReply, type HttpUpgrade, serveHttp } from "../http.ts";
 import { failure, notFound } from "../messages.ts";
 import type { NodeTable } from "../node_table.ts";
-import {
-  type Container,
-  type Containers,
-  httpAnswer,
-  LOG_EVERY_MS,
-  logLine,
-  runCommand,
-} from "./container.ts";
+import { type Container, type Containers, httpAnswer, runCommand } from "./container.ts";
 import { answerMetrics, METRICS_PATH } from "./metrics.ts";
 import { serveSpdy, type SpdyStream } from "./spdy.ts";
 
@@ -33,9 +26,6 @@ export interface KubeletApiOptions {
   readonly containers: Containers;
   readonly nodes: NodeTable;
 }
-
-/** The number of log lines that are kept. Older lines count as rotated. */
-const KEPT_LINES = 1_000;
 
 /** Serves until it is disposed. */
 export function serveKubeletApi(
@@ -87,36 +77,8 @@ function answer(target: string, { containers, nodes }: KubeletApiOptions): HttpR
   if (container === undefined) return notFound();
   if (action === "exec") return execute(container, query);
   return action === "containerLogs"
-    ? logs(container, query, () => containers.has(key))
+    ? answerLog(container, query, () => containers.has(key))
     : notFound();
-}
-
-function logs(container: Container, query: URLSearchParams, isRunning: () => boolean): HttpReply {
-  const written = (): number => Math.floor((Date.now() - container.startedMs) / LOG_EVERY_MS) + 1;
-  let next = Math.max(
-    0,
-    written() - Math.min(KEPT_LINES, Number(query.get("tailLines") ?? KEPT_LINES)),
-  );
-  const newLines = (): string => {
-    let text = "";
-    while (next < written()) text += logLine(container, next++);
-    return text;
-  };
-  const head = { status: 200, contentType: "text/plain" };
-  if (query.get("follow") !== "true") return { ...head, body: newLines() };
-  const gone = new AbortController();
-  const body = new ReadableStream<string>({
-    pull: async (controller) => {
-      while (next >= written() && !gone.signal.aborted) {
-        await systemClock.sleep(LOG_EVERY_MS / 4, gone.signal);
-      }
-      if (gone.signal.aborted) return;
-      if (isRunning()) controller.enqueue(newLines());
-      else controller.close();
-    },
-    cancel: () => gone.abort(),
-  });
-  return { ...head, body };
 }
 
 function toSpdy(protocol: string, onStream: (stream: SpdyStream) => Promise<void>): HttpUpgrade {
