@@ -45,6 +45,12 @@ spec:
   match(await ctl(admin, "apply -f -", rules), /gitlab.*unchanged/);
   const idToken = await issuer.sign({ ...GITLAB_CLAIMS, aud: server.endpoint });
   match(await ctl({ BATUTA_ID_TOKEN: idToken }, "token exchange"), /^batuta_sa_\w+\n$/);
+  const reply = await fetch(`${server.endpoint}/api/v1/rpc/batuta.TokenService/Exchange`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ idToken }),
+  });
+  match((await reply.json()).token, /^batuta_sa_/);
 
   await using runner = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
