@@ -34,6 +34,7 @@ const SERVICES: Readonly<
   "batuta.StagedUpgradeService": "None",
   "batuta.TokenService": { Create: "Admin", List: "Admin", Revoke: "None", Exchange: "nothing" },
   "batuta.TrialService": "None",
+  "batuta.WorkloadService": "None",
   "batuta.view.v1.ViewService": "None",
   "batuta.view.v1.PreviewService": "None",
   "auth.AuthService": {

@@ -28,6 +28,8 @@ export interface HttpRequest {
   /** Path and query. */
   readonly target: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Further headers as alternating names and values, for headers that repeat. */
+  readonly fields?: readonly string[];
   readonly body?: string;
 }
 
@@ -73,11 +75,11 @@ export function openHttpConnection(stream: ByteStream, host: string): HttpConnec
     get isReusable() {
       return isFree;
     },
-    send: async ({ method, target, headers = {}, body }) => {
+    send: async ({ method, target, headers = {}, fields = [], body }) => {
       isFree = false;
       const bytes = body === undefined ? undefined : new TextEncoder().encode(body);
       const length = bytes === undefined ? {} : { "content-length": String(bytes.length) };
-      const sent = Object.entries({ host, ...headers, ...length }).flat();
+      const sent = Object.entries({ host, ...headers, ...length }).flat().concat(fields);
       await writeAll(stream, formatHead(`${method} ${target} HTTP/1.1`, sent));
       if (bytes !== undefined) await writeAll(stream, bytes);
       const head = await readReplyHead(reader, method).catch(rethrowAsUnavailable);

@@ -297,13 +297,16 @@ export class Authorizer {
     return caller;
   }
 
-  /** Ends the stream of a caller when any of its roles changes, up or down. */
+  /** Ends the stream of a caller when any of its roles or Kubernetes groups changes. */
   endOnPermissionChange(caller: Caller): void {
     if (this.mode !== "accounts") return;
     this.#endOnChange(
       caller,
       (current) =>
-        current.role + grantsOf(this.#state, current).map(({ role, clusters }) => role + clusters),
+        current.role +
+        grantsOf(this.#state, current).map(({ role, clusters, groups }) =>
+          role + clusters + groups
+        ),
     );
   }
 

@@ -14,7 +14,11 @@ import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_targe
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createKubernetesApi, type KubernetesApi } from "../../kubernetes/api.ts";
-import { createKubernetesCaller, type KubernetesDialer } from "../../kubernetes/caller.ts";
+import {
+  createKubernetesCaller,
+  type KubernetesCaller,
+  type KubernetesDialer,
+} from "../../kubernetes/caller.ts";
 import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import { createManifestApi, type ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
 import type { IssueClientCertificate } from "../../kubernetes/target.ts";
@@ -30,7 +34,7 @@ const COMMON_NAME = "batuta";
 const CLOCK_LEEWAY_MS = 5 * 60_000;
 
 /** The Kubernetes clients that controllers, load balancers and the proxy share. */
-export interface KubernetesAccess extends ControlPlanes {
+export interface KubernetesAccess extends ControlPlanes, Pick<KubernetesCaller, "call" | "stream"> {
   readonly api: KubernetesApi;
   readonly watches: ClusterWatches;
   readonly manifests: ManifestApi;
@@ -70,6 +74,8 @@ export function openKubernetesAccess(
     watches,
     manifests: createManifestApi(caller, clock),
     findTarget,
+    call: caller.call,
+    stream: caller.stream,
     connect: caller.connect,
     failingSinceMs: (endpoint) => failing.get(endpoint),
     check: async (cluster, upstream, { signal }) => {

@@ -60,6 +60,7 @@ import { startWorkloadProxy } from "./workload_proxy.ts";
 import { garbageCollector } from "../join/garbage_collection.ts";
 import { createNotificationService } from "../services/notifications/service.ts";
 import { createStagedUpgradeService } from "../services/staged_upgrades/service.ts";
+import { createWorkloadService } from "../services/workloads/service.ts";
 import { scanOf } from "./notifications.ts";
 
 /** Opens the provision port and returns its number. */
@@ -182,6 +183,7 @@ export async function serveApi(
       talos.operations,
       createStagedUpgradeService({ ...common, policy }),
       kubernetes.service,
+      createWorkloadService({ state, authorizer, planes }),
       ...viewServices(
         context,
         { ...checks, ...reading, logs, runtime, talos: machines },

@@ -40,6 +40,7 @@ export const SCREENS: readonly Screen[] = [
   { name: "cluster", path: "/clusters/CLUSTER", source: '"Clusters.', full: /1\.34\.1/, empty: /No such cluster/ },
   { name: "upgrade", path: "/clusters/CLUSTER/upgrade", source: '"Clusters.', full: /1\.12\.11/, empty: /No such cluster/ },
   { name: "configuration", path: "/clusters/CLUSTER/config", source: "ConfigPatches", full: /first-patch/, empty: /No such cluster/ },
+  { name: "pod", path: "/clusters/CLUSTER/pods/kube-system/coredns-00001", source: "WorkloadService/GetPod", full: /emulating .*coredns/, empty: /No such pod/ },
   { name: "changes", path: "/changes", source: "ListChanges", full: /first-patch/, empty: /No changes yet/, forbidden: /No changes that you can view/ },
   { name: "add", path: "/add", source: "JoinTokenStatuses", full: /token/i, empty: /No machine|None/ },
   { name: "notifications", path: "/notifications", source: "NotificationService/Watch", full: /No notification target yet/, empty: /No notification target yet/ },

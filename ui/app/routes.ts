@@ -66,6 +66,10 @@ export const ROUTES: readonly Route[] = [
     load: async () =>
       (await import("./configuration/configuration_screen.tsx")).ConfigurationScreen,
   },
+  {
+    path: "/clusters/*/pods/*/*",
+    load: async () => (await import("./workloads/pod_screen.tsx")).PodScreen,
+  },
   // Machine details and server administration.
   {
     path: "/machines/*",

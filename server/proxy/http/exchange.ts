@@ -23,7 +23,7 @@ export const MAX_REPLY_HEAD_BYTES = 256 * 1024;
 const NOTHING = new Uint8Array();
 
 /** The protocol in a request's Upgrade header, if Kubernetes supports it. */
-export function upgradeOf({ fields }: RequestHead): string | undefined {
+export function upgradeOf({ fields }: Pick<RequestHead, "fields">): string | undefined {
   const protocol = findField(fields, "upgrade") ?? "";
   const isKnown = /^(?:websocket|spdy\/3\.1)$/i.test(protocol);
   return isKnown && hasToken(fields, "connection", "upgrade") ? protocol : undefined;

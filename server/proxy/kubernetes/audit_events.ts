@@ -9,18 +9,20 @@ import { Metadata } from "../../../rpc/grpc/metadata.ts";
 import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
 import type { Admission } from "./admission.ts";
 
-function shortField({ fields }: RequestHead, name: string): string | undefined {
+type Request = Pick<RequestHead, "method" | "target" | "fields">;
+
+function shortField({ fields }: Request, name: string): string | undefined {
   return findField(fields, name)?.slice(0, 256);
 }
 
 /** The method and path. The query is omitted, because it contains command arguments. */
-function lineOf({ method, target }: RequestHead): string {
+function lineOf({ method, target }: Request): string {
   return `${method} ${target.slice(0, 1024).split("?", 1)[0]}`;
 }
 
 /** The source address and user agent of a request. */
 export function callerOf(
-  head: RequestHead,
+  head: Request,
   remoteAddress: string,
 ): Pick<Caller, "metadata" | "remoteAddress"> {
   return {
@@ -29,10 +31,10 @@ export function callerOf(
   };
 }
 
-/** The audit event of an authorized request. */
+/** The audit event of an authorized request. One that an API method makes has no token. */
 export function accessOf(
-  head: RequestHead,
-  tokenId: string,
+  head: Request,
+  tokenId: string | undefined,
   { cluster, clusterUuid, user }: Admission,
 ): AuditAction {
   const access = {
@@ -49,7 +51,7 @@ export function accessOf(
 }
 
 /** A request whose token has expired, was revoked or has lost its permissions. */
-export function refusalOf(head: RequestHead, tokenId: string, error: unknown): AuditAction {
+export function refusalOf(head: Request, tokenId: string, error: unknown): AuditAction {
   const refusal = {
     full_method_name: lineOf(head).slice(0, 256),
     token_hash: tokenId,

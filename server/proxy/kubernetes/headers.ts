@@ -33,7 +33,7 @@ const DROPPED_FAMILIES = /^(?:x-remote-|x-forwarded-|x-sidero-|proxy-)/;
  * the permissions of the proxy's own certificate.
  */
 export function forwardedFields(
-  head: RequestHead,
+  head: Pick<RequestHead, "fields">,
   admission: Admission,
   remoteAddress: string,
 ): string[] {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The Workloads tab of a cluster: exposed services, and the Kubernetes manifests that the server
- * applies.
+ * The Workloads tab of a cluster: pods, exposed services, and the Kubernetes manifests that the
+ * server applies.
  *
  * @module
  */
@@ -32,6 +32,7 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { count } from "../../core/text/format.ts";
+import { PodList } from "../workloads/pod_list.tsx";
 import { clusterOperatorRole } from "./cluster_view.ts";
 
 /** Renders the Workloads tab. */
@@ -47,6 +48,7 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
   );
   return (
     <div className="stack">
+      <PodList cluster={id} />
       <Card title="Exposed services" flush>
         <Load
           of={services}

@@ -24,7 +24,8 @@ import { highlight, isAtLeast, levelOf } from "./log_colors.ts";
 import { type MachineProps, ownId, useCopies } from "./machine_hooks.ts";
 import { useServiceLog } from "./service_log.ts";
 
-const TAIL = 1_000;
+/** The number of lines that a log shows. */
+export const TAIL = 1_000;
 
 /** Renders the Logs tab. */
 export function MachineLogs({ machine: { metadata: { id }, spec } }: MachineProps) {
@@ -85,7 +86,8 @@ function LogLines({ lines, filter }: { lines: readonly string[]; filter: string 
   );
 }
 
-function LogView(
+/** Renders the last lines of a log, with filters. `picker` chooses the log. */
+export function LogView(
   { of, name, picker }: { of: Remote<readonly string[]>; name: string; picker: ReactNode },
 ) {
   const [[filter, setFilter], [level, setLevel]] = [useParam("q"), useParam("level")];
@@ -127,9 +129,7 @@ function LogView(
       <Load
         of={of}
         what="the log"
-        empty={
-          <Empty title="No log lines yet">Log lines appear here as the machine writes them.</Empty>
-        }
+        empty={<Empty title="No log lines yet">Log lines appear here as they are written.</Empty>}
       >
         {() => (
           <div
