@@ -144,7 +144,8 @@ Deno.test("every metric in the manual exists", () => {
   const reference = Deno.readTextFileSync(join(ROOT, "docs/reference/metrics.md"));
   const unknown = PAGES.flatMap(({ file, prose, blocks }) =>
     [prose, ...blocks.map(({ text }) => text)].flatMap((text) =>
-      text.match(/\bbatuta_[a-z]\w+/g) ?? []
+      // Bearer tokens start with `batuta_sa_`.
+      text.match(/\bbatuta_(?!sa_)[a-z]\w+/g) ?? []
     )
       .filter((name) => !reference.includes(`\`${name}\``)).map((name) => `${file}: ${name}`)
   );
