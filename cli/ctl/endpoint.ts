@@ -48,6 +48,9 @@ export interface Selection {
   readonly isCurrentContext?: boolean;
 }
 
+/** Read once: a command that connects again must not follow a switch in another terminal. */
+let currentServer: string | undefined;
+
 function normalize(url: string): string {
   const { hostname, port, secure } = parseEndpoint(url);
   return `${secure ? "https" : "http"}://${formatHostPort({ host: hostname.toLowerCase(), port })}`;
@@ -77,7 +80,7 @@ export function selectServer(options: ServerOptions): Selection {
     .map((name) => Deno.env.get(name)?.trim() || undefined);
   const server = findNamed({ endpoint, context }, "BATUTA_ENDPOINT and BATUTA_CONTEXT");
   if (server) return { server, variable: endpoint ? "BATUTA_ENDPOINT" : "BATUTA_CONTEXT" };
-  const current = omni && findKeyVariable() ? undefined : readContexts().current;
+  const current = omni && findKeyVariable() ? undefined : currentServer ??= readContexts().current;
   if (current !== undefined) return { server: normalize(current), isCurrentContext: true };
   return omni
     ? { server: normalize(omni), variable: "OMNI_ENDPOINT" }

@@ -31,10 +31,8 @@ interface KubeconfigOptions extends ConnectOptions {
 export async function runKubeconfig(
   cluster: string,
   file: string | undefined,
-  given: KubeconfigOptions,
+  options: KubeconfigOptions,
 ): Promise<void> {
-  // Another terminal may switch the current context while this command runs.
-  const options = { ...given, endpoint: serverOf(given) };
   const request = requestOf(options);
   const path = file ?? chooseKubeconfig(Deno.env.get("KUBECONFIG"));
   // Read the file first, so that no credentials are issued if it cannot be updated.
