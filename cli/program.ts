@@ -28,6 +28,7 @@ export const SUBCOMMANDS: Subcommands = {
   ...underHeading("Clusters on Talos Linux", {
     ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
     config: async () => plain((await import("./config/command.ts")).configCommand()),
+    schema: async () => plain((await import("./schema.ts")).schemaCommand()),
     lab: async () => (await import("./lab/command.ts")).labCommand(),
   }),
   ...underHeading("Set up and run the server", {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Writes the pages of `docs/reference/` that are generated from the code, and the types of the
- * TypeScript client.
+ * Writes the pages of `docs/reference/` that are generated from the code, the JSON Schemas in
+ * `docs/generated/`, and the types of the TypeScript client.
  *
  * Usage: `generate_docs.ts [--check] [PAGE…]`. With `--check`, it writes nothing and fails if a
  * page is out of date. `deno task generate:docs` also runs the generators of `docs/generated/`.
@@ -12,6 +12,7 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { renderSchema, SCHEMA_NAMES } from "../cli/schema.ts";
 import { type Finding, reportFindings, ROOT } from "./tree.ts";
 
 /** The renderer of each page. A renderer loads only when its page is requested. */
@@ -24,13 +25,21 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   metrics: async () => (await import("./docs/metrics.ts")).renderMetrics(),
   "reason-codes": async () => (await import("./docs/reason_codes.ts")).renderReasonCodes(),
   resources: async () => (await import("./docs/resources.ts")).renderResources(),
+  ...Object.fromEntries(
+    SCHEMA_NAMES.map((name) => [`${name}.schema.json`, () => renderSchema(name)]),
+  ),
 };
+
+function fileOf(name: string): string {
+  if (name === "api-types") return "client/gen/api.d.ts";
+  return name.endsWith(".json") ? `docs/generated/${name}` : `docs/reference/${name}.md`;
+}
 
 /** Writes the named pages, or with `check` returns those that are out of date. */
 export async function generatePages(names: readonly string[], check: boolean): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const name of names) {
-    const file = name === "api-types" ? "client/gen/api.d.ts" : `docs/reference/${name}.md`;
+    const file = fileOf(name);
     const text = await PAGES[name]?.();
     if (text === undefined) {
       findings.push({ file, message: `is not generated: use ${Object.keys(PAGES).join(", ")}` });

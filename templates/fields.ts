@@ -4,6 +4,7 @@
 
 import { findNearest } from "../base/nearest.ts";
 import { parseDuration } from "../lang/duration.ts";
+import { anyCasePattern, closedMapping, type JsonSchema, orEmpty } from "../lang/json_schema.ts";
 import type { MapNode, YamlNode } from "../lang/yaml/node.ts";
 import { isNull, resolveScalar } from "../lang/yaml/resolve.ts";
 import { showKeyOf } from "../lang/yaml/shown.ts";
@@ -20,6 +21,8 @@ export interface Reading extends InlineSource {
 export interface Field<T> {
   /** Follows "must be" in an error. */
   readonly expected: string;
+  /** For editors. It accepts at least what `read` accepts. */
+  readonly schema: JsonSchema;
   /** Returns `undefined` if the node has another type. */
   read(node: YamlNode, path: string, reading: Reading): T | undefined;
 }
@@ -27,19 +30,37 @@ export interface Field<T> {
 /** The type of each field of a mapping. */
 export type FieldsOf<T> = { readonly [K in keyof T]-?: Field<NonNullable<T[K]>> };
 
+const ANY_SCALAR: JsonSchema = { type: ["string", "number", "boolean"] };
+
 /** A field that is parsed from the text of a scalar. */
-export function scalar<T>(expected: string, parse: (text: string) => T | undefined): Field<T> {
-  return { expected, read: (node) => node.kind === "scalar" ? parse(node.text) : undefined };
+export function scalar<T>(
+  expected: string,
+  parse: (text: string) => T | undefined,
+  schema = ANY_SCALAR,
+): Field<T> {
+  return {
+    expected,
+    schema,
+    read: (node) => node.kind === "scalar" ? parse(node.text) : undefined,
+  };
 }
 
 /** Any scalar, as it was written: `1.30` stays "1.30". */
 export const TEXT: Field<string> = scalar("a string", (text) => text);
 
+const [TRUE_WORDS, FALSE_WORDS] = [["true", "yes", "y", "on"], ["false", "no", "n", "off"]];
+
 /** A boolean, also in the spellings of YAML 1.1. */
 export const BOOLEAN: Field<boolean> = scalar("true or false", (text) => {
-  if (/^(?:true|yes|y|on)$/i.test(text)) return true;
-  return /^(?:false|no|n|off)$/i.test(text) ? false : undefined;
-});
+  if (TRUE_WORDS.includes(text.toLowerCase())) return true;
+  return FALSE_WORDS.includes(text.toLowerCase()) ? false : undefined;
+}, { type: ["boolean", "string"], pattern: anyCasePattern([...TRUE_WORDS, ...FALSE_WORDS]) });
+
+/** The schema of a count, which may be quoted, or of one of these words instead. */
+export function countSchema(...words: readonly string[]): JsonSchema {
+  const pattern = ["^\\d+$", ...words.length > 0 ? [anyCasePattern(words)] : []].join("|");
+  return { type: ["integer", "string"], minimum: 0, pattern, examples: words.slice(0, 1) };
+}
 
 /** Parses an unsigned 32-bit integer. */
 export function parseCount(text: string): number | undefined {
@@ -50,6 +71,7 @@ export function parseCount(text: string): number | undefined {
 export const DURATION: Field<string> = scalar(
   "a duration such as 30s or 1h",
   (text) => Math.abs(parseDuration(text) ?? Infinity) < 2 ** 63 / 1e9 ? text : undefined,
+  { type: ["string", "integer"], minimum: 0, maximum: 0, examples: ["1h"] },
 );
 
 /** One of a few words, in any letter case. */
@@ -57,12 +79,15 @@ export function oneOf<const T extends string>(...words: readonly T[]): Field<T> 
   return scalar(
     words.join(" or "),
     (text) => words.find((word) => word.toLowerCase() === text.toLowerCase()),
+    // Editors offer the examples. An enum would refuse the other spellings.
+    { type: "string", pattern: anyCasePattern(words), examples: words },
   );
 }
 
 /** YAML documents, written as a string, a mapping or a list of mappings. */
 export const DOCUMENTS: Field<string> = {
   expected: "a mapping, a list of mappings, or a string with YAML",
+  schema: { type: ["object", "array", "string"], items: { type: "object" } },
   read(node, _path, reading) {
     if (node.kind === "scalar") return resolveScalar(node).type === "str" ? node.text : undefined;
     const items = node.kind === "seq" ? node.items : [node];
@@ -74,6 +99,7 @@ export const DOCUMENTS: Field<string> = {
 /** A mapping of strings. */
 export const PAIRS: Field<Pairs> = {
   expected: "a mapping of strings",
+  schema: { type: "object", additionalProperties: orEmpty(ANY_SCALAR) },
   read(node, _path, { faults, budget }) {
     if (node.kind !== "map") return undefined;
     const entries: [string, string][] = [];
@@ -92,6 +118,9 @@ export const PAIRS: Field<Pairs> = {
 export function listOf<T>(field: Field<T>): Field<readonly T[]> {
   return {
     expected: "a list",
+    get schema() {
+      return { type: "array", items: orEmpty(field.schema) };
+    },
     read(node, path, reading) {
       if (node.kind !== "seq") return undefined;
       const [values, items]: [T[], YamlNode[]] = [[], []];
@@ -118,6 +147,9 @@ export function mappingOf<T extends object>(fields: FieldsOf<T>): Field<T> {
   const known = new Map<string, Field<unknown>>(Object.entries(fields));
   return {
     expected: "a mapping",
+    get schema() {
+      return closedMapping([...known].map(([name, { schema }]) => [name, orEmpty(schema)]));
+    },
     read(node, path, reading) {
       if (node.kind !== "map") return undefined;
       const { faults, budget } = reading;

@@ -4,6 +4,7 @@
 
 import { codeOf, detailOf, formatError } from "../base/errors.ts";
 import { findNearest } from "../base/nearest.ts";
+import type { JsonSchema } from "../lang/json_schema.ts";
 import { StepBudget, type YamlNode } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import { isNull } from "../lang/yaml/resolve.ts";
@@ -11,6 +12,7 @@ import { showText } from "../lang/yaml/shown.ts";
 import { faultError, FaultList } from "./faults.ts";
 import {
   BOOLEAN,
+  countSchema,
   DOCUMENTS,
   DURATION,
   type Field,
@@ -116,12 +118,15 @@ const CLUSTER = mappingOf<ClusterDocument>({
 const STRATEGY = mappingOf<Strategy>({
   type: oneOf("Rolling", "Unset"),
   rolling: mappingOf<Part<Strategy, "rolling">>({
-    maxParallelism: scalar("a whole number", parseCount),
+    maxParallelism: scalar("a whole number", parseCount, countSchema()),
   }),
 });
 
 /** The server stores UUIDs in lower case. */
 const MACHINE_ID = scalar("a machine UUID", (text) => text.toLowerCase());
+
+// The infinity sign is escaped, because V8 stores a bundle that is not ASCII in twice the space.
+const UNLIMITED = ["unlimited", "infinity", "\u221e"];
 
 const SET = mappingOf<SetDocument>({
   kind: oneOf("ControlPlane", "Workers"),
@@ -131,8 +136,8 @@ const SET = mappingOf<SetDocument>({
     name: TEXT,
     size: scalar<number | "unlimited">(
       'a whole number or "unlimited"',
-      // The infinity sign is escaped, because V8 stores a bundle that is not ASCII in twice the space.
-      (text) => /^(?:unlimited|infinity|\u221e)$/i.test(text) ? "unlimited" : parseCount(text),
+      (text) => UNLIMITED.includes(text.toLowerCase()) ? "unlimited" : parseCount(text),
+      countSchema(...UNLIMITED),
     ),
   }),
   bootstrapSpec: mappingOf<Part<SetDocument, "bootstrapSpec">>({
@@ -159,6 +164,19 @@ const KINDS = new Map<string, Field<TemplateDocument>>([
   ["Workers", SET],
   ["Machine", MACHINE],
 ]);
+
+/** The JSON Schema of one document of a template. Its kind selects its fields. */
+export function templateSchema(): JsonSchema {
+  return {
+    type: ["object", "null"],
+    required: ["kind"],
+    properties: { kind: { enum: [...KINDS.keys()] } },
+    allOf: [...KINDS].map(([kind, { schema }]) => ({
+      if: { type: "object", required: ["kind"], properties: { kind: { const: kind } } },
+      then: schema,
+    })),
+  };
+}
 
 function textAt(node: YamlNode, key: string): string | undefined {
   const value = node.kind === "map"

@@ -9,7 +9,7 @@ import { DISTRIBUTIONS } from "../../lang/distribution.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
 import { RECOMMENDED_SETTINGS } from "../../resources/system/recommended_settings.ts";
 import { setConfigKeys } from "../config_edit.ts";
-import type { Layout } from "./layout.ts";
+import { type Layout, SCHEMA_FILE } from "./layout.ts";
 import type { Settings } from "./settings.ts";
 
 /** The ports of a new server. */
@@ -83,8 +83,8 @@ export function renderConfig(
   };
   const list = (keys: readonly string[]): string =>
     keys.map((key) => `\n    - ${key}`).join("") || " []";
-  const text =
-    `# The configuration of the Batuta server. The manual's configuration reference lists all keys.
+  const text = `# yaml-language-server: $schema=./${SCHEMA_FILE}
+# The configuration of the Batuta server. The manual's configuration reference lists all keys.
 # After a change, run "batuta serve --config FILE --check-config" and restart the server.
 
 # Machines join here. The address becomes part of their images, so it is hard to change later.

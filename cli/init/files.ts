@@ -6,8 +6,9 @@ import { lchownSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.ts";
 import { createRecoveryKey } from "../backup.ts";
+import { renderSchema } from "../schema.ts";
 import { type RecoveryKeys, renderConfig } from "./config_text.ts";
-import type { Layout } from "./layout.ts";
+import { type Layout, SCHEMA_FILE } from "./layout.ts";
 import type { Settings } from "./settings.ts";
 
 /** The template from which the Debian package makes its first configuration. */
@@ -165,5 +166,8 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
         "If their owners may read the secrets of all clusters, add them to serverBackup.recoveryKeys",
     );
   }
+  const schema = join(layout.directory, SCHEMA_FILE);
+  if (exists(schema)) Deno.removeSync(schema);
+  createFile(schema, await renderSchema("server"), 0o644);
   return [...lines, ...warnAboutJoinUrl(oldConfig ?? "", text, layout)];
 }

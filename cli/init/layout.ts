@@ -6,6 +6,9 @@ import { join, resolve } from "node:path";
 
 const SYSTEM_DIRECTORY = "/etc/batuta";
 
+/** The JSON Schema next to the configuration, which names it for editors. */
+export const SCHEMA_FILE = "batuta.schema.json";
+
 /** Absolute paths. */
 export interface Layout {
   /** Whether these are the paths of the systemd unit, which passes the state key as a credential. */

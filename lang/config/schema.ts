@@ -11,6 +11,7 @@
 
 import { findNearest } from "../../base/nearest.ts";
 import { REDACTED, redactUrl } from "../../base/redact.ts";
+import { closedMapping, type JsonSchema, orEmpty } from "../json_schema.ts";
 import { showKey, showText } from "../yaml/shown.ts";
 
 /** One validation error in a document. */
@@ -40,6 +41,8 @@ export interface Schema<T> {
   /** Returns `undefined` if the value is absent, or is invalid and was reported. */
   readonly read: (value: unknown, path: string, report: Report) => T | undefined;
   readonly describe: (path: string) => readonly KeyDescription[];
+  /** Keys, types and choices, for editors. It accepts at least what `read` accepts. */
+  readonly jsonSchema: () => JsonSchema;
 }
 
 /** The type of the values that a schema returns. */
@@ -48,13 +51,27 @@ export type ValueOf<S> = S extends Schema<infer T> ? T : never;
 /** A parsed value, or the rule that the value breaks. */
 export type Parsed<T> = { readonly ok: T } | { readonly rule: string };
 
+/** Parses a value. Without `jsonSchema`, the value is a string, or has the type of its default. */
+export interface Parser<T> {
+  (value: unknown): Parsed<T>;
+  readonly jsonSchema?: JsonSchema;
+}
+
+/** Declares which JSON values a parser takes. */
+export function parserOf<T>(
+  jsonSchema: JsonSchema,
+  parse: (value: unknown) => Parsed<T>,
+): Parser<T> {
+  return Object.assign(parse, { jsonSchema });
+}
+
 export interface KeyOptions<T> {
   /** A human-readable description of the value's syntax. */
   readonly syntax: string;
   readonly doc: string;
   /** Keeps the value out of messages. */
   readonly secret?: boolean;
-  readonly parse: (value: unknown) => Parsed<T>;
+  readonly parse: Parser<T>;
 }
 
 function isAbsent(value: unknown): value is null | undefined {
@@ -74,6 +91,24 @@ function readKey<T>(options: KeyOptions<T>, value: unknown, path: string, report
   return undefined;
 }
 
+function keySchema({ parse, syntax, doc }: KeyOptions<unknown>, fallback?: unknown): JsonSchema {
+  return {
+    description: `${doc} Syntax: ${syntax}.`,
+    ...parse.jsonSchema ?? { type: Array.isArray(fallback) ? "array" : typeof (fallback ?? "") },
+    ...fallback !== undefined && { default: fallback },
+  };
+}
+
+function isRequired(schema: Schema<unknown>): boolean {
+  let isReported = false;
+  schema.read(undefined, "", () => isReported = true);
+  return isReported;
+}
+
+function childSchema(schema: Schema<unknown>): JsonSchema {
+  return isRequired(schema) ? schema.jsonSchema() : orEmpty(schema.jsonSchema());
+}
+
 /** A key with a default, which is specified as it would be written in the document. */
 export function key<T>(options: KeyOptions<T> & { readonly fallback: unknown }): Schema<T> {
   const { fallback, syntax, doc } = options;
@@ -81,6 +116,7 @@ export function key<T>(options: KeyOptions<T> & { readonly fallback: unknown }):
     read: (value, path, report) =>
       readKey(options, isAbsent(value) ? fallback : value, path, report),
     describe: (path) => [{ path, syntax, doc, fallback: JSON.stringify(fallback) }],
+    jsonSchema: () => keySchema(options, fallback),
   };
 }
 
@@ -94,6 +130,7 @@ export function requiredKey<T>(options: KeyOptions<T>): Schema<T> {
       return undefined;
     },
     describe: (path) => [{ path, syntax, doc, fallback: "required" }],
+    jsonSchema: () => keySchema(options),
   };
 }
 
@@ -104,6 +141,7 @@ export function optionalKey<T>(options: KeyOptions<T>): Schema<T | undefined> {
     read: (value, path, report) =>
       isAbsent(value) ? undefined : readKey(options, value, path, report),
     describe: (path) => [{ path, syntax, doc, fallback: "none" }],
+    jsonSchema: () => keySchema(options),
   };
 }
 
@@ -149,6 +187,11 @@ export function section<F extends Readonly<Record<string, Schema<unknown>>>>(
     },
     describe: (path) =>
       Object.entries(fields).flatMap(([name, schema]) => schema.describe(join(path, name))),
+    jsonSchema: () =>
+      closedMapping(
+        Object.entries(fields).map(([name, schema]) => [name, childSchema(schema)]),
+        Object.entries(fields).filter(([, schema]) => isRequired(schema)).map(([name]) => name),
+      ),
   };
 }
 
@@ -171,6 +214,10 @@ export function list<T>(item: Schema<T>): Schema<readonly T[]> {
           ? { ...each, fallback: "none" }
           : each
       ),
+    jsonSchema() {
+      const items = childSchema(item);
+      return { description: items.description, type: "array", items };
+    },
   };
 }
 

@@ -13,7 +13,7 @@ import { parseSize as readSize } from "../size.ts";
 import { parseVersion as readVersion } from "../version.ts";
 import type { PortRange } from "../../base/port_range.ts";
 import { Secret } from "../../base/redact.ts";
-import type { Parsed } from "./schema.ts";
+import { type Parsed, type Parser, parserOf } from "./schema.ts";
 
 /** Reads a non-empty string. */
 export function parseText(value: unknown): Parsed<string> {
@@ -27,29 +27,32 @@ export function parseAnyText(value: unknown): Parsed<string> {
 }
 
 /** Reads `true` or `false`. */
-export function parseFlag(value: unknown): Parsed<boolean> {
-  return typeof value === "boolean" ? { ok: value } : { rule: "must be true or false" };
-}
+export const parseFlag: Parser<boolean> = parserOf(
+  { type: "boolean" },
+  (value) => typeof value === "boolean" ? { ok: value } : { rule: "must be true or false" },
+);
 
-/** Reads one of several words. */
+/** Reads one of several words, or an alias that messages do not offer. */
 export function parseOneOf<const W extends string>(
   words: readonly W[],
-): (value: unknown) => Parsed<W> {
-  return (value) => {
-    const word = words.find((candidate) => candidate === value);
+  aliases: readonly W[] = [],
+): Parser<W> {
+  const all = [...words, ...aliases];
+  return parserOf({ type: "string", enum: all }, (value) => {
+    const word = all.find((candidate) => candidate === value);
     return word === undefined ? { rule: `must be one of ${words.join(", ")}` } : { ok: word };
-  };
+  });
 }
 
 /** Reads a whole number within bounds. */
-export function parseIntegerInRange(
-  minimum: number,
-  maximum: number,
-): (value: unknown) => Parsed<number> {
-  return (value) =>
-    typeof value === "number" && Number.isInteger(value) && value >= minimum && value <= maximum
-      ? { ok: value }
-      : { rule: `must be a whole number from ${minimum} to ${maximum}` };
+export function parseIntegerInRange(minimum: number, maximum: number): Parser<number> {
+  return parserOf(
+    { type: "integer", minimum, maximum },
+    (value) =>
+      typeof value === "number" && Number.isInteger(value) && value >= minimum && value <= maximum
+        ? { ok: value }
+        : { rule: `must be a whole number from ${minimum} to ${maximum}` },
+  );
 }
 
 /** Trims an address. Returns "", which is no valid address, for hidden characters inside it. */

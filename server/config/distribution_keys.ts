@@ -2,7 +2,8 @@
 
 /** The `distribution` setting, and the keys that override its defaults. @module */
 
-import { optionalKey, type Parsed, type ValueOf } from "../../lang/config/schema.ts";
+import { optionalKey, type Parsed, parserOf, type ValueOf } from "../../lang/config/schema.ts";
+import { anyCasePattern } from "../../lang/json_schema.ts";
 import { parseOneOf, parseOrigin } from "../../lang/config/values.ts";
 import { type Distribution, DISTRIBUTION_IDS, DISTRIBUTIONS } from "../../lang/distribution.ts";
 import type { IMAGE_FACTORY } from "./image_factory_section.ts";
@@ -20,8 +21,13 @@ export const DISTRIBUTION_KEYS = {
     syntax: "talos, alt",
     doc: "Talos Linux or ALT Orchestra. Selects the image factory, image and file names, " +
       "versions, Kubernetes registry and discovery service of new clusters.",
-    parse: (value) =>
-      parseOneOf(DISTRIBUTION_IDS)(typeof value === "string" ? value.trim().toLowerCase() : value),
+    parse: parserOf(
+      { type: "string", pattern: anyCasePattern(DISTRIBUTION_IDS), examples: DISTRIBUTION_IDS },
+      (value) =>
+        parseOneOf(DISTRIBUTION_IDS)(
+          typeof value === "string" ? value.trim().toLowerCase() : value,
+        ),
+    ),
   }),
   kubernetesRegistry: optionalKey({
     syntax: "host/path",

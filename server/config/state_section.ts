@@ -2,14 +2,7 @@
 
 /** The `state` section of the server configuration. @module */
 
-import {
-  key,
-  list,
-  optionalKey,
-  type Parsed,
-  requiredKey,
-  section,
-} from "../../lang/config/schema.ts";
+import { key, list, optionalKey, requiredKey, section } from "../../lang/config/schema.ts";
 import {
   parseAnyText,
   parseDatabasePath,
@@ -37,8 +30,7 @@ export const STATE = section({
     fallback: "sqlite",
     doc:
       "Database for the server's resources. Use `etcd` for high availability. `memory` is not persistent.",
-    parse: (value): Parsed<"sqlite" | "etcd" | "kv" | "memory" | "boltdb"> =>
-      value === "boltdb" ? { ok: value } : parseOneOf(["sqlite", "etcd", "kv", "memory"])(value),
+    parse: parseOneOf(["sqlite", "etcd", "kv", "memory"], ["boltdb"]),
   }),
   sqlite: section({
     path: key({

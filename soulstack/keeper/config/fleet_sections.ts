@@ -58,6 +58,7 @@ export type SshIdentity = ValueOf<typeof IDENTITY>;
 
 const IDENTITIES: Schema<ReadonlyMap<string, SshIdentity>> = {
   describe: (path) => IDENTITY.describe(`${path}.NAME`),
+  jsonSchema: () => ({ type: "object", additionalProperties: IDENTITY.jsonSchema() }),
   read(value, path, report) {
     const named = section(
       Object.fromEntries(Object.keys(value ?? {}).map((name) => [name, IDENTITY])),
