@@ -14,6 +14,7 @@ import { shellWord } from "../../base/shell.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { findResources } from "../../cosi/typed.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
+import { readContexts } from "./login/contexts.ts";
 import { listDefinitions, matchType, shortNameOf } from "./resource/type_names.ts";
 import { usageError } from "../usage.ts";
 
@@ -132,6 +133,9 @@ async function findCandidates(
   if (parsed === undefined) return [];
   const { command, args: [type], option } = parsed;
   const from = (name = "") => {
+    if (name === "context") {
+      return readContexts().contexts.map(({ name }) => name).filter((id) => shellWord(id) === id);
+    }
     const source = SOURCES.get(name);
     return source === undefined ? [] : withState(options, source);
   };

@@ -89,6 +89,7 @@ Deno.test("a user logs in, switches contexts, and kubectl keeps its server", asy
   await outputOf(ctl(`context create test ${other.endpoint}`));
   await outputOf(ctl("context use test"));
   await outputOf(ctl("context rename prod live"));
+  strictEqual(await outputOf(ctl("complete -- context use l")), "live\ntest\n");
   const serverOf = async (line: string, env?: Record<string, string>) =>
     / at (\S+)/.exec(await outputOf(ctl(line, env)))?.[1];
   strictEqual(await serverOf("version"), other.endpoint);
