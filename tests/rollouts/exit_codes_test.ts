@@ -63,7 +63,11 @@ Deno.test("commands that wait report what happened", async (test) => {
         machine.disk.config?.includes("no-such-flag") && (await member())?.spec.configUpToDate,
     );
     equal(await isReady(state), false);
-    await expect(1, "cluster status --wait 1s", /not ready after 1s: .*health gate/);
+    await expect(
+      1,
+      "cluster status --wait 1s",
+      /not ready after 1s: .*(?:health gate|keeps exiting)/,
+    );
     await expect(
       1,
       `template sync -f ${template} --wait --timeout 1s`,
