@@ -17,10 +17,12 @@ import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { TARGET } from "../../../controllers/talos/target.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -41,6 +43,9 @@ const TIMEOUT_MS = 5_000;
 function isAtRest(state: StateView, { metadata: { id } }: Member): boolean {
   const applied = peekResource(state, ClusterMachineConfigStatus, id)?.spec;
   if (!applied || applied.trial || applied.applyingSha256) return false;
+  // A machine with a crash loop or a failed probe is up, and the change may be its revert.
+  const failure = peekResource(state, HealthGateFailure, id)?.spec;
+  if (failure?.configSha256 && failure.evidence !== Evidence.TIMEOUT) return true;
   return peekResource(state, ClusterMachineStatus, id)?.spec.ready === true;
 }
 
