@@ -108,7 +108,11 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["fleet/"],
     ["hooks/"],
     ["parts/"],
-    ["fleet/state_badge.tsx"],
+    ["fleet/state_badge.tsx", "preview/steps.ts"],
+    // A problem offers a revert, and the rest of the preview shows problems.
+    ["preview/proposal.ts"],
+    ["preview/documents.ts"],
+    ["preview/revert.ts"],
     ["why/", "map/", "editor/", "frame/"],
     ["preview/"],
     ["operations/"],

@@ -7,7 +7,7 @@ import { parseSeverity } from "../../../base/reason.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import type { Explanation, Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readableLine } from "../../../resources/text/log_line.ts";
-import { pathOf } from "../hooks/host.ts";
+import { path, pathOf } from "../hooks/host.ts";
 import { useMachineLog } from "../hooks/log.ts";
 import { useAnswer } from "../hooks/topic.ts";
 import { Badge } from "../parts/badge.tsx";
@@ -16,6 +16,7 @@ import { ReasonCode } from "../parts/help_link.tsx";
 import { Load } from "../parts/load.tsx";
 import { Code, Link, Text, Time } from "../parts/text.tsx";
 import { count } from "../text/format.ts";
+import { IncidentCause } from "./incident_cause.tsx";
 import { SeverityBadge } from "./severity_badge.tsx";
 
 /** The server explains at most this many resources. */
@@ -106,18 +107,23 @@ export function Problem(
   { obstacle, context }: { obstacle: Obstacle; context?: string | undefined },
 ) {
   const { reason, since, attempts, code, severity, nextStep, command, chain, machine } = obstacle;
-  const { machineNames: names, count: total } = obstacle;
+  const { machineNames: names, count: total, incident } = obstacle;
   const isNormal = parseSeverity(severity) === "progress";
   return (
     <li className="stack tight">
       <strong>
-        <Text lines value={context ? `${context}: ${reason}` : reason} />
+        <Text lines value={incident?.headline ?? (context ? `${context}: ${reason}` : reason)} />
       </strong>
       <div className="row dotted muted">
         <SeverityBadge severity={severity} />
         {code && <ReasonCode code={code} />}
         {total > 1 && <span>{count(total, machine ? "machine" : "resource")}</span>}
-        {names.length > 0 && (
+        {machine && total === 1 && (
+          <span>
+            <Link to={path`/machines/${machine}`}>{names[0] ?? machine}</Link>
+          </span>
+        )}
+        {names.length > 0 && total > 1 && (
           <Text
             value={names.slice(0, MAX_NAMES).join(", ") + (total > MAX_NAMES ? ", …" : "")}
           />
@@ -129,6 +135,7 @@ export function Problem(
         )}
         {attempts > 1 && <span>{count(attempts, "attempt")}</span>}
       </div>
+      {incident && <IncidentCause incident={incident} reason={reason} />}
       {nextStep && !isNormal && (
         <p>
           <Text value={nextStep} />
@@ -144,7 +151,12 @@ export function Problem(
           </ol>
         </Fold>
       )}
-      {machine && (
+      {incident?.log[0] && (
+        <Fold title={`Last lines of the ${incident.component} log`}>
+          <Code label="Log" text={incident.log.join("\n")} />
+        </Fold>
+      )}
+      {machine && !incident?.log[0] && (
         <Fold title="Last lines of the machine's log">
           <LastLines machine={machine} />
         </Fold>
