@@ -2,6 +2,7 @@
 
 /** Computes the writes that make the server match the definitions of a git source. @module */
 
+import type { Risk } from "../../proto/gen/batuta/risk_pb.ts";
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import type { Reason } from "../../base/reason.ts";
 import { type Metadata, type Ref, refOf } from "../../cosi/resource.ts";
@@ -55,6 +56,8 @@ export interface Hold {
   readonly errors?: readonly FileError[];
   readonly destructive?: readonly string[];
   readonly confirmation?: string;
+  /** The risks that need an acknowledgement. */
+  readonly risks?: readonly Risk[];
 }
 
 /** The changes of one cluster or single resource, which are applied or held back together. */

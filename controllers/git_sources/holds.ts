@@ -82,9 +82,11 @@ export function findHolds(
     }
     if (suspended) return { destructive, reason: GitSourceReason.GitSourceSuspended() };
     const risks = unacknowledgedOf(preview)
-      .filter(({ cluster }) => isOwn(causes.get(keyOf({ type: Cluster.type, id: cluster }))))
-      .map(describeRisk).join("; ");
-    if (risks !== "") return { destructive, reason: GitSourceReason.GitRiskNotAcknowledged(risks) };
+      .filter(({ cluster }) => isOwn(causes.get(keyOf({ type: Cluster.type, id: cluster }))));
+    if (risks.length > 0) {
+      const reason = GitSourceReason.GitRiskNotAcknowledged(risks.map(describeRisk).join("; "));
+      return { destructive, reason, risks: risks.map((risk) => ({ ...risk, machines: [] })) };
+    }
     if (destructive.length === 0 || allowDestructive && !doubt) return undefined;
     const confirmation = digestOf([
       commit,

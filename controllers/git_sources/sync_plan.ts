@@ -112,7 +112,9 @@ function resultOf(
     },
   );
   const held = holds.slice(0, MAX_LISTED)
-    .map(({ name, reason: { code }, confirmation = "" }) => ({ name, code, confirmation }));
+    .map(({ name, reason: { code }, confirmation = "", risks = [] }) => (
+      { name, code, confirmation, risks: risks.slice(0, MAX_LISTED) }
+    ));
   return [reason, {
     ...problemFields(reason, holds.flatMap(({ errors = [] }) => errors)),
     inventory,
