@@ -16,6 +16,7 @@ import { draftOf } from "../../cosi/typed.ts";
 import type { ResourceQuery } from "../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";
 import { type Feed, listen, type Subscription, UpdateThrottle } from "./subscription.ts";
@@ -120,15 +121,16 @@ function wireOf({ yamlSpecOf, decompressor }: ResourceSource, resource: RawResou
   return new RawResource(resource.metadata, unpacked(resource, decompressor), text).wire;
 }
 
-/** Clients compress large patches with a dictionary that no browser has. */
+/** Clients compress large patches and manifests with a dictionary that no browser has. */
 function unpacked(resource: RawResource, decompressor: Decompressor): Uint8Array {
   const { metadata, protoSpec } = resource;
-  if (metadata.type !== ConfigPatch.type) return protoSpec;
-  const { compressedData } = resource.decode(ConfigPatch.schema);
+  const type = [ConfigPatch, KubernetesManifestGroup].find(({ type }) => type === metadata.type);
+  if (type === undefined) return protoSpec;
+  const { $typeName: _, compressedData, ...plain } = resource.decode(type.schema);
   if (compressedData.length === 0) return protoSpec;
   try {
     const data = new TextDecoder().decode(decompressor.decompress(compressedData));
-    return draftOf(ConfigPatch, metadata, { spec: { data } }).protoSpec;
+    return draftOf(type, metadata, { spec: { ...plain, data } }).protoSpec;
   } catch (error) {
     if (codeOf(error) === undefined) throw error;
     return protoSpec;

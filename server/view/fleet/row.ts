@@ -11,7 +11,8 @@ import {
   type SpecOf,
   writtenMs,
 } from "../../../cosi/resource.ts";
-import { listResources, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
@@ -20,6 +21,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_REQUEST,
@@ -38,10 +40,12 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
+import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { readerOf } from "../preview/context.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
+import { TalosNodeStatus } from "../../../resources/talos_cache/cluster.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
@@ -78,6 +82,9 @@ export const ROW_SOURCES: readonly ResourceType[] = [
   MachineRequest,
   MachineSet,
   TalosSystemInformation,
+  TalosNodeStatus,
+  DisruptionRequest,
+  MachineDisruption,
 ];
 
 /** The types that represent a machine itself. */
@@ -128,10 +135,41 @@ export function machinesOf(state: StateView, { type, id, labels }: Metadata): st
   if (type === MachineRequest.type) return labelled(Link, LABEL_MACHINE_REQUEST);
   if (type === MachineSet.type) return labelled(MachineStatus, LABEL_MACHINE_REQUEST_SET);
   if (type === ControllerWait.type) return [labels[LABEL_ITEM_ID] ?? ""];
-  return [type === TalosSystemInformation.type ? id.slice(0, id.indexOf("/")) : id];
+  const isCached = type === TalosSystemInformation.type || type === TalosNodeStatus.type;
+  return [isCached ? id.slice(0, id.indexOf("/")) : id];
 }
 
-/** The row of a machine, with its availability as the allocation controller decides it. */
+/** Whether a member's node is cordoned, and the progress of a requested drain or reboot. */
+function disruptionOf(state: StateView, id: string): { flags: number; wait: string } {
+  const nodes = listResources(state, TalosNodeStatus, { [LABEL_CACHED_MACHINE]: id });
+  const cordoned = nodes.some(({ spec }) => spec.unschedulable) ? MachineFlag.CORDONED : 0;
+  const request = peekResource(state, DisruptionRequest, id);
+  const { purpose, ticket = "" } = request?.metadata.phase === "running" ? request.spec : {};
+  if (purpose !== DisruptionPurpose.REBOOT && purpose !== DisruptionPurpose.DRAIN) {
+    return { flags: cordoned, wait: "" };
+  }
+  const progress = peekResource(state, MachineDisruption, id)?.spec;
+  const wait = progress?.reason ?? "";
+  if (purpose === DisruptionPurpose.REBOOT) {
+    return { flags: cordoned | MachineFlag.REBOOT_REQUESTED, wait };
+  }
+  const flags = cordoned | MachineFlag.DRAIN_REQUESTED;
+  return progress?.isDrained && progress.tickets.includes(ticket)
+    ? { flags: flags | MachineFlag.DRAINED, wait: "" }
+    : { flags, wait };
+}
+
+/** A message in the form that is equal for machines with the same problem. */
+function reasonText(
+  state: StateView,
+  message: string,
+  { id, name, cluster }: Pick<Row, "id" | "name" | "cluster">,
+): string {
+  const general = message && generalMessage(message, id, name);
+  return general && withHostNames(general, (other) => nameInCluster(state, other, cluster));
+}
+
+/** The row of a machine with its cordon, and its availability as the allocation decides it. */
 export async function findTableRow(
   state: StateView,
   id: string,
@@ -140,7 +178,13 @@ export async function findTableRow(
   const [row, status] = [findRow(state, id, nowMs), readStatus(state, id)];
   if (row === undefined || status === undefined) return undefined;
   const unavailable = await whyNotFree(status, {}, readerOf(state)) ?? "";
-  return { ...row, unavailable, flags: row.flags | (unavailable ? 0 : MachineFlag.AVAILABLE) };
+  const { flags = 0, wait = "" } = row.cluster === "" ? {} : disruptionOf(state, id);
+  return {
+    ...row,
+    unavailable,
+    reason: row.reason || reasonText(state, wait, row),
+    flags: row.flags | flags | (unavailable ? 0 : MachineFlag.AVAILABLE),
+  };
 }
 
 /** The row of a machine at this moment. */
@@ -179,10 +223,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     sinceMs,
     untilMs,
     cause,
-    reason: cause === undefined
-      ? ""
-      : withHostNames(generalMessage(cause.message, id, name), (other) =>
-        nameInCluster(state, other, spec.cluster)),
+    reason: reasonText(state, cause?.message ?? "", { id, name, cluster: spec.cluster }),
     metadata,
     id,
     name,

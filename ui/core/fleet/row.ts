@@ -39,6 +39,14 @@ export function stateWord(state: MachineState): string {
   return STATE_WORDS[state];
 }
 
+/** The state of a machine in a word: its stage while it changes, or else what a user requested. */
+export function statusWordOf({ state, stage, cordon, isRebootRequested }: MachineRow): string {
+  const request = cordon || isRebootRequested && "reboot pending";
+  // A machine that is disconnected counts as changing only during a planned reboot.
+  const activity = stage === "disconnected" ? "rebooting" : stage === "ready" ? request : stage;
+  return (state === "changing" ? activity : state === "running" && request) || stateWord(state);
+}
+
 /** A machine's reason, with its host name in place of the placeholder that groups equal reasons. */
 export function reasonOf({ reason, name }: MachineRow): string {
   return reason.replaceAll("<machine>", () => name);
@@ -67,6 +75,9 @@ export interface MachineRow {
   readonly isLocked: boolean;
   readonly isReplacing: boolean;
   readonly isAvailable: boolean;
+  /** Empty while its node takes new pods and no drain is requested. */
+  readonly cordon: "" | "cordoned" | "drain pending" | "draining" | "drained";
+  readonly isRebootRequested: boolean;
   /** Has no inherited properties, because a label may have any name. */
   readonly labels: Labels;
 }
@@ -102,6 +113,13 @@ function labelReader({ strings, labels: indexes }: FleetBatch): (count: number) 
   };
 }
 
+function cordonOf(flags: number): MachineRow["cordon"] {
+  if (flags & MachineFlag.DRAINED) return "drained";
+  const isCordoned = (flags & MachineFlag.CORDONED) !== 0;
+  if (flags & MachineFlag.DRAIN_REQUESTED) return isCordoned ? "draining" : "drain pending";
+  return isCordoned ? "cordoned" : "";
+}
+
 function readRows(batch: FleetBatch): MachineRow[] {
   const readLabels = labelReader(batch);
   const text = (index = 0): string => batch.strings[index] ?? "";
@@ -126,6 +144,8 @@ function readRows(batch: FleetBatch): MachineRow[] {
       isLocked: (flags & MachineFlag.LOCKED) !== 0,
       isReplacing: (flags & MachineFlag.REPLACING) !== 0,
       isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,
+      cordon: cordonOf(flags),
+      isRebootRequested: (flags & MachineFlag.REBOOT_REQUESTED) !== 0,
       labels: readLabels(batch.labelCounts[at] ?? 0),
     };
   });

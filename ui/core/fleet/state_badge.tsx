@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { Badge } from "../parts/badge.tsx";
-import { type MachineRow, stateWord } from "./row.ts";
+import { type MachineRow, statusWordOf } from "./row.ts";
 
-/** Shows the state of a machine, or its current stage while it is changing. */
-export function StateBadge({ row: { state, stage } }: { row: MachineRow }) {
-  // A machine that is disconnected counts as changing only during a planned reboot.
-  const activity = stage === "disconnected" ? "rebooting" : stage;
-  return (
-    <Badge tone={state}>
-      {state === "changing" && stage !== "ready" && activity || stateWord(state)}
-    </Badge>
-  );
+/** Shows the state of a machine. One that is out of service, or soon will be, is not green. */
+export function StateBadge({ row }: { row: MachineRow }) {
+  const tone = row.state === "running" && (row.cordon !== "" || row.isRebootRequested)
+    ? "changing"
+    : row.state;
+  return <Badge tone={tone}>{statusWordOf(row)}</Badge>;
 }

@@ -25,6 +25,8 @@ export function rowOf(name: string, more: Partial<MachineRow> = {}): MachineRow 
     isLocked: false,
     isReplacing: false,
     isAvailable: false,
+    cordon: "",
+    isRebootRequested: false,
     ...more,
     labels: Object.assign(Object.create(null), more.labels),
   };
