@@ -44,6 +44,7 @@ export const SCREENS: readonly Screen[] = [
   { name: "changes", path: "/changes", source: "ListChanges", full: /first-patch/, empty: /No changes yet/, forbidden: /No changes that you can view/ },
   { name: "add", path: "/add", source: "JoinTokenStatuses", full: /token/i, empty: /No machine|None/ },
   { name: "notifications", path: "/notifications", source: "NotificationService/Watch", full: /No notification target yet/, empty: /No notification target yet/ },
+  { name: "doctor", path: "/doctor", source: "Diagnose", full: /ServerBackup|backup/, empty: /\d+ findings?, /, forbidden: /Not checked with your role/ },
   { name: "access", path: "/access", source: "IdentityStatuses", full: /admin@example/, empty: /admin@example/ },
   { name: "server", path: "/server", source: "BackendStatuses", full: /sqlite/i, empty: /sqlite/i },
   { name: "types", path: "/resources", full: /AccessPolicies/, empty: /AccessPolicies/, forbidden: /ClusterBootstrapStatuses/ },

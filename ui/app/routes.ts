@@ -85,6 +85,7 @@ export const ROUTES: readonly Route[] = [
     load: async () =>
       (await import("./notifications/notifications_screen.tsx")).NotificationsScreen,
   },
+  { path: "/doctor", load: async () => (await import("./doctor/doctor_screen.tsx")).DoctorScreen },
   { path: "/access", load: async () => (await import("./access/access_screen.tsx")).AccessScreen },
   { path: "/server", load: async () => (await import("./server/server_screen.tsx")).ServerScreen },
   {

@@ -15,6 +15,7 @@ import { Link, Text } from "../../core/parts/text.tsx";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { isLockedCluster } from "./cluster_proposals.ts";
 import type { Health } from "./health.ts";
+import { ClusterRisks } from "./risks.tsx";
 
 /** The placeholder for a cluster that does not exist. */
 export function NoCluster({ id }: { readonly id: string }) {
@@ -53,7 +54,7 @@ export function useDisruptionBlock(id: string): Hold | undefined {
   return hold;
 }
 
-/** Shows a notice if a git source undoes changes, or a lock, a pause or a window blocks them. */
+/** Shows a notice if a git source undoes changes, or a lock, pause, window or risk blocks them. */
 export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof Cluster> }) {
   const hold = useDisruptionBlock(cluster.metadata.id);
   return (
@@ -79,6 +80,7 @@ export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof 
           <Text value={`Disruptive operations are blocked: ${hold.blocker.message}`} />
         </Notice>
       )}
+      <ClusterRisks id={cluster.metadata.id} />
     </>
   );
 }

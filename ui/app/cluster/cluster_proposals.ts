@@ -4,15 +4,19 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
 import type { Api } from "../../core/connection/api.ts";
-import type { Proposal } from "../../core/preview/proposal.ts";
-import { put, removal, update } from "../../core/preview/steps.ts";
+import { forEachConcurrently } from "../../core/preview/apply.ts";
+import type { Plan, Proposal } from "../../core/preview/proposal.ts";
+import { put, removal, update, type Write } from "../../core/preview/steps.ts";
+import { count } from "../../core/text/format.ts";
 import { ctl } from "../../core/text/safe.ts";
 
 /** Whether the cluster has the lock annotation. */
@@ -38,6 +42,79 @@ export function clusterDeletion(ids: readonly string[]): Proposal {
       weight: "dataLoss",
       name,
       independent: true,
+    }),
+  };
+}
+
+/** Names one cluster, or counts several. */
+export function nameOfClusters(ids: readonly string[]): string {
+  return ids.length === 1 ? ids.join() : count(ids.length, "cluster");
+}
+
+/** Removes and sets labels or annotations. Clusters that have the result already are skipped. */
+async function planMetadata(
+  api: Api,
+  ids: readonly string[],
+  field: "labels" | "annotations",
+  set: Readonly<Record<string, string>>,
+  dropped: readonly string[],
+): Promise<Plan> {
+  const writes = new Map<string, Write>();
+  await forEachConcurrently(ids, async (id) => {
+    const stored = await getCluster(api, id);
+    const kept = Object.entries(stored.metadata[field]).filter(([key]) => !dropped.includes(key));
+    const next = { ...Object.fromEntries(kept), ...set };
+    if (sameRecord(next, stored.metadata[field])) return;
+    writes.set(id, update(Cluster, stored, { [field]: next }));
+  });
+  return {
+    steps: ids.flatMap((id) => writes.get(id) ?? []),
+    skipped: ids.filter((id) => !writes.has(id)).map((id) => `${id}: it already has these values`),
+    follow: [],
+    independent: true,
+  };
+}
+
+/** Sets and removes labels of clusters. Other labels are kept. */
+export function clusterLabelling(
+  ids: readonly string[],
+  set: Readonly<Record<string, string>>,
+  dropped: readonly string[],
+): Proposal {
+  const pairs = Object.entries(set).map(([key, value]) => `${key}=${value}`);
+  const words = [
+    ...dropped.filter((key) => !Object.hasOwn(set, key)).map((key) => `${key}-`),
+    ...pairs,
+  ];
+  // The command splits its arguments at separators. Other labels need `ctl apply`.
+  const isPlain = words.every((word) => /^\w[\w./-]*(?:-|=(?:[\w./-]*\w)?)$/.test(word));
+  return {
+    title: `Label ${nameOfClusters(ids)}`,
+    plan: async (api) => ({
+      ...await planMetadata(api, ids, "labels", set, dropped),
+      notes: ["Notification targets and new staged upgrades select clusters by their labels."],
+      command: isPlain
+        ? ids.map((id) => ctl("cluster", "label", id, ...words)).join("\n")
+        : undefined,
+    }),
+  };
+}
+
+/** Makes clusters follow patch releases after a delay; without a delay, no channel. */
+export function clusterChannel(ids: readonly string[], delay: string | undefined): Proposal {
+  const [channelKey, delayKey] = [SETTINGS.releaseChannel.key, SETTINGS.releaseDelayMs.key];
+  const set = delay === undefined ? {} : { [channelKey]: PATCH_CHANNEL, [delayKey]: delay };
+  const words = delay === undefined ? ["none"] : [PATCH_CHANNEL, "--delay", delay];
+  const note = delay === undefined
+    ? "No upgrade starts automatically. An upgrade that has started continues."
+    : `Each patch release is installed ${delay} after the server first offers it, which ` +
+      "reboots the machines. Without maintenance windows, an upgrade can start at once.";
+  return {
+    title: `Set the release channel of ${nameOfClusters(ids)}`,
+    plan: async (api) => ({
+      ...await planMetadata(api, ids, "annotations", set, [channelKey, delayKey]),
+      notes: [note],
+      command: ids.map((id) => ctl("cluster", "channel", id, ...words)).join("\n"),
     }),
   };
 }

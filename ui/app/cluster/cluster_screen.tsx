@@ -37,6 +37,7 @@ import {
   clusterOperatorRole,
   useClusterView,
   useMembers,
+  useRunningVersions,
 } from "./cluster_view.ts";
 import { ControlPlaneTab } from "./control_plane_tab.tsx";
 import { useClusterDownloads } from "./downloads.ts";
@@ -47,7 +48,6 @@ import { RestoreFollowUp } from "./restore_result.tsx";
 import { ScaleDialog } from "./scale_dialog.tsx";
 import { SetsTab } from "./sets_tab.tsx";
 import { WorkloadsTab } from "./workloads_tab.tsx";
-import "./cluster.css";
 
 const TYPES = { named: [ClusterStatus, EtcdRecoveryStatus], labelled: [OngoingTask, MachineSet] };
 
@@ -100,10 +100,10 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       run: () => propose(clusterDeletion([id])),
     },
   ];
-  const spec = remote.value?.spec;
+  const versions = useRunningVersions(id, remote.value);
   const summary = [
     ...status ? [`${formatHealthyCount(status.spec.machines)} machines healthy`] : [],
-    ...spec ? [`Talos ${spec.talosVersion}`, `Kubernetes ${spec.kubernetesVersion}`] : [],
+    ...versions ? [`Talos ${versions.talos}`, `Kubernetes ${versions.kubernetes}`] : [],
   ];
   return (
     <Page
@@ -136,7 +136,11 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                 <RestoreFollowUp id={id} />
                 <Tabs
                   tabs={[
-                    { id: "overview", label: "Overview", render: () => <OverviewTab id={id} /> },
+                    {
+                      id: "overview",
+                      label: "Overview",
+                      render: () => <OverviewTab cluster={cluster} />,
+                    },
                     { id: "machines", label: "Machines", render: () => <SetsTab id={id} /> },
                     {
                       id: "control-plane",

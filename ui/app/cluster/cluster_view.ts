@@ -9,6 +9,8 @@
 
 import { useMemo } from "react";
 import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
@@ -17,6 +19,7 @@ import { path } from "../../core/hooks/host.ts";
 import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
 import { sortedBy } from "../../core/text/order.ts";
+import { type RunningVersions, runningVersionsOf } from "./running_versions.ts";
 
 /**
  * The types to watch: `named` ones use the cluster name as ID, `labelled` ones have the cluster
@@ -55,6 +58,15 @@ export function useClusterView(id: string, { named, labelled }: ClusterTypes): R
 export function useMembers(cluster: string): Remote<readonly MachineRow[]> {
   const members = useClusterMachines(cluster);
   return useMemo(() => mapRemote(members, (rows) => sortedBy(rows, ({ role }) => role)), [members]);
+}
+
+/** The versions of a cluster, with those that its machines still run during an upgrade. */
+export function useRunningVersions(
+  id: string,
+  cluster: Resource<typeof Cluster> | undefined,
+): RunningVersions | undefined {
+  const tasks = useResources(OngoingTask, { labels: { [LABEL_CLUSTER]: id } }).value;
+  return cluster && runningVersionsOf(cluster.spec, tasks ?? []);
 }
 
 /** The permission that is required to change a cluster. */

@@ -32,7 +32,7 @@ function columnsOf(samples: Report["machines"]): Column<MachineRow>[] {
     { title: "Node", width: 128, grow: 2, cell: (row) => row.name, sort: (row) => row.name },
     {
       title: "State",
-      width: 112,
+      width: 140,
       cell: (row) => <StateBadge row={row} />,
       sort: (row) => row.state,
     },

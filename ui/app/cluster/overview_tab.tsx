@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The Overview tab of a cluster: health, usage, nodes, access, versions and changes. @module */
+/** The Overview tab of a cluster: health, usage, nodes, access, versions, labels, changes. @module */
 
+import type { Resource } from "../../../cosi/resource.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { userLabelsOf } from "../../core/fleet/filter.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
+import { Labels } from "../../core/parts/text.tsx";
 import { count } from "../../core/text/format.ts";
 import { CPU, MEMORY, PODS } from "../usage/metrics.ts";
 import { UsageCharts } from "../usage/usage_charts.tsx";
 import { useUsage } from "../usage/usage_hook.ts";
+import { useClusterSettings } from "./cluster_settings.tsx";
 import { useMembers } from "./cluster_view.ts";
 import { useClusterDownloads } from "./downloads.ts";
 import { KeyFigures } from "./overview_key_figures.tsx";
@@ -19,7 +24,10 @@ import "./overview.css";
 const CHARTS = [[CPU, MEMORY, PODS]];
 
 /** Renders the Overview tab. */
-export function OverviewTab({ id }: { readonly id: string }) {
+export function OverviewTab({ cluster }: { readonly cluster: Resource<typeof Cluster> }) {
+  const { id } = cluster.metadata;
+  const settings = useClusterSettings([cluster.metadata]);
+  const labels = userLabelsOf(cluster.metadata.labels);
   const [usage, members] = [useUsage("cluster", id), useMembers(id)];
   const { kubeconfig, talosconfig } = useClusterDownloads(id);
   const rows = members.value ?? [];
@@ -49,13 +57,21 @@ export function OverviewTab({ id }: { readonly id: string }) {
                 <Button {...talosconfig} />
               </div>
             </Card>
-            <Versions id={id} />
+            <Versions cluster={cluster} action={settings.channel} />
+            <Card title="Labels" actions={[settings.labels]}>
+              {Object.keys(labels).length > 0 ? <Labels labels={labels} /> : (
+                <p className="muted">
+                  None. Labels select clusters for waves and notifications.
+                </p>
+              )}
+            </Card>
             <RecentChanges id={id} members={rows} />
           </>
         }
       >
         <Nodes id={id} members={members} usage={usage.value} />
       </Columns>
+      {settings.dialog}
     </>
   );
 }

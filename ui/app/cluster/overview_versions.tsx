@@ -2,17 +2,28 @@
 
 /** The versions of a cluster, and the upgrades that are available. @module */
 
+import type { Resource } from "../../../cosi/resource.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { path } from "../../core/hooks/host.ts";
 import { useResource } from "../../core/hooks/resources.ts";
+import type { Action } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
+import { capitalize } from "../../core/text/format.ts";
+import { useRunningVersions } from "./cluster_view.ts";
 
 /** Renders the versions. Each available version links to the plan of its upgrade. */
-export function Versions({ id }: { readonly id: string }) {
-  const row = (name: string, releases: ComponentReleases | undefined) => {
+export function Versions(
+  { cluster, action }: { readonly cluster: Resource<typeof Cluster>; readonly action: Action },
+) {
+  const { id, annotations } = cluster.metadata;
+  const running = useRunningVersions(id, cluster);
+  const delay = annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback;
+  const row = (name: string, releases: ComponentReleases | undefined, current = "") => {
     const { version = "", newestPatch = "", nextMinor = "" } = releases ?? {};
     const offers = [newestPatch, nextMinor].filter((each) => each !== "" && each !== version);
     return (
@@ -20,7 +31,7 @@ export function Versions({ id }: { readonly id: string }) {
         <div className="row">
           <span className="grow">{name}</span>
           <strong>
-            <Text value={version} />
+            <Text value={current} />
           </strong>
         </div>
         <small className="row muted">
@@ -35,17 +46,21 @@ export function Versions({ id }: { readonly id: string }) {
     );
   };
   return (
-    <Card title="Versions">
+    <Card title="Versions" actions={[action]}>
       <Load of={useResource(ClusterReleaseStatus, id)} what="the available upgrades">
         {({ spec }) => (
           <>
             <ul className="list overview-list">
-              {row("Talos", spec.talos)}
-              {row("Kubernetes", spec.kubernetes)}
+              {row("Talos", spec.talos, running?.talos)}
+              {row("Kubernetes", spec.kubernetes, running?.kubernetes)}
             </ul>
             {spec.channel !== "" && (
               <small className="muted">
-                <Text value={`Release channel: ${spec.channel}. ${spec.reason}`} />
+                <Text
+                  value={`Release channel: ${spec.channel}, after ${delay}. ${
+                    capitalize(spec.reason)
+                  }`}
+                />
               </small>
             )}
           </>

@@ -19,7 +19,7 @@ import { useMachineActions } from "../../core/machines/actions.tsx";
 import { type Action, Button, Menu } from "../../core/parts/button.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
-import { type Column, Table } from "../../core/parts/table.tsx";
+import { type Column, LongText, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { removal } from "../../core/preview/steps.ts";
@@ -37,7 +37,7 @@ const COLUMNS: readonly Column<MachineRow>[] = [
     title: "State",
     cell: (row) => <StateBadge row={row} />,
     sort: (row) => row.state,
-    width: 130,
+    width: 140,
     grow: 0,
   },
   { title: "Address", isSpare: true, cell: (row) => row.addresses.split(" ", 1)[0], width: 130 },
@@ -52,7 +52,7 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   {
     title: "Reason",
     isSpare: true,
-    cell: (row) => reasonOf(row) || (row.isLocked ? "locked" : ""),
+    cell: (row) => <LongText value={reasonOf(row) || (row.isLocked ? "locked" : "")} />,
     width: 200,
     grow: 3,
   },

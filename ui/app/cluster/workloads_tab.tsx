@@ -15,7 +15,6 @@ import {
 import { ClusterKubernetesManifestsStatusSpec_ManifestStatus_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
 import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -84,7 +83,11 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
           )}
         </Load>
       </Card>
-      <Card title="Manifests" flush>
+      <Card
+        title="Manifests"
+        flush
+        summary={<Link to={path`/clusters/${id}/config?tab=manifests`}>Manage manifests</Link>}
+      >
         {manifests.value?.spec.lastError && (
           <Notice tone="attention">
             <Text value={manifests.value.spec.lastError} />
@@ -93,14 +96,7 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
         <Load
           of={objects}
           what="manifests"
-          empty={
-            <p className="muted">
-              No manifests. The server applies the{" "}
-              <Link to={path`/resources/${KubernetesManifestGroup.type}`}>manifest groups</Link>
-              {" "}
-              that have this cluster's label.
-            </p>
-          }
+          empty={<p className="muted">No manifests.</p>}
         >
           {(rows) => (
             <Table

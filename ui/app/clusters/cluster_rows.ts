@@ -12,6 +12,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { both, type Remote } from "../../core/connection/remote.ts";
+import { userLabelsOf } from "../../core/fleet/filter.ts";
 import {
   type MachineRow,
   type MachineState,
@@ -26,6 +27,7 @@ import { stateTerm } from "../../core/machines/state_buttons.tsx";
 import { compareNames } from "../../core/text/order.ts";
 import { isLockedCluster } from "../cluster/cluster_proposals.ts";
 import { activitiesOf, type Activity, healthOf } from "../cluster/health.ts";
+import { type RunningVersions, runningVersionsOf } from "../cluster/running_versions.ts";
 
 /** One cluster. */
 export type ClusterRow = ReturnType<typeof rowOf>;
@@ -39,11 +41,13 @@ function rowOf(
   cluster: Resource<typeof Cluster>,
   status: Resource<typeof ClusterStatus> | undefined,
   activities: readonly Activity[],
+  versions: RunningVersions,
   members: readonly MachineRow[],
   isPaused: boolean,
   isOutdated: boolean,
 ) {
-  const { metadata: { id, labels }, spec } = cluster;
+  const { metadata, metadata: { id } } = cluster;
+  const labels = userLabelsOf(metadata.labels);
   const health = healthOf(status?.spec, activities, members);
   const remarks = [
     isLockedCluster(cluster) && "locked",
@@ -57,13 +61,15 @@ function rowOf(
     health.word,
     remarks,
     stateTerm(health.tone, clusterStateWord),
-    `talos:${spec.talosVersion}`,
-    `kubernetes:${spec.kubernetesVersion}`,
+    ...versions.talos.split(" → ").map((version) => `talos:${version}`),
+    ...versions.kubernetes.split(" → ").map((version) => `kubernetes:${version}`),
     ...Object.entries(labels).map((pair) => pair.join("=")),
   ].join(" ");
   return {
     id,
-    spec,
+    metadata,
+    labels,
+    versions,
     health,
     remarks,
     words,
@@ -105,6 +111,7 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         cluster,
         statusOf.get(id),
         activities,
+        runningVersionsOf(cluster.spec, tasksOf.get(id) ?? []),
         membersOf.get(id) ?? [],
         paused.has(id),
         outdated.has(id),

@@ -14,12 +14,13 @@ import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
-import { matching } from "../../core/text/matching.ts";
 import { count, formatNumber } from "../../core/text/format.ts";
 import { useLastBackups } from "../backup_store/last_backup.tsx";
 import { clusterDeletion } from "../cluster/cluster_proposals.ts";
+import { useClusterSettings } from "../cluster/cluster_settings.tsx";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { columnsOf } from "./cluster_columns.tsx";
+import { parseClusterFilter } from "./cluster_filter.ts";
 import { clusterStateWord, useClusterRows } from "./cluster_rows.ts";
 
 /** Renders the Clusters page. */
@@ -31,7 +32,8 @@ export function ClustersScreen() {
   const [selection, setSelection] = useParam("selected");
   const selected = new Set(selection.split(",").filter(Boolean));
   const all = remote.value ?? [];
-  const rows = useMemo(() => all.filter(({ words }) => matching(filter)(words)), [all, filter]);
+  const { matches, problem } = useMemo(() => parseClusterFilter(filter), [filter]);
+  const rows = useMemo(() => all.filter(matches), [all, matches]);
   const lastBackupOf = useLastBackups();
   const columns = useMemo(() => columnsOf(all, lastBackupOf), [all, lastBackupOf]);
   const counts: Partial<Record<Tone, number>> = {
@@ -41,7 +43,9 @@ export function ClustersScreen() {
     running: 0,
   };
   for (const { health: { tone } } of all) counts[tone] = (counts[tone] ?? 0) + 1;
-  const chosen = rows.map(({ id }) => id).filter((id) => selected.has(id));
+  const clusters = rows.filter(({ id }) => selected.has(id)).map(({ metadata }) => metadata);
+  const chosen = clusters.map(({ id }) => id);
+  const settings = useClusterSettings(clusters);
   const create: Action = {
     label: "Create cluster",
     icon: "plus",
@@ -66,7 +70,7 @@ export function ClustersScreen() {
       title="Clusters"
       help="clusters/create"
       fill
-      actions={[chosen.length > 0 ? remove : adopt, create]}
+      actions={chosen.length > 0 ? [settings.labels, settings.channel, remove] : [adopt, create]}
       summary={remote.value &&
         `${rows.length < all.length ? `${formatNumber(rows.length)} of ` : ""}${
           count(all.length, "cluster")
@@ -93,7 +97,8 @@ export function ClustersScreen() {
                 label="Filter clusters"
                 value={filter}
                 onChange={setFilter}
-                placeholder="Filter: name, talos:1.12, !paused"
+                placeholder="Filter: name, env=prod, talos:1.12"
+                error={problem}
               />
               <StateButtons
                 counts={counts}
@@ -127,6 +132,7 @@ export function ClustersScreen() {
           </>
         )}
       </Load>
+      {settings.dialog}
     </Page>
   );
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The Configuration page of a cluster: config patches, system extensions and kernel arguments.
+ * The Configuration page of a cluster: config patches, the image, manifests and secrets.
  *
  * @module
  */
@@ -18,9 +18,16 @@ import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
 import { BlockedNotices, NoCluster } from "../cluster/cluster_parts.tsx";
-import { clusterBreadcrumbs, clusterOperatorRole, useMembers } from "../cluster/cluster_view.ts";
+import {
+  clusterBreadcrumbs,
+  clusterOperatorRole,
+  useMembers,
+  useRunningVersions,
+} from "../cluster/cluster_view.ts";
 import { ImageTab } from "./image_tab.tsx";
+import { ManifestsTab } from "./manifests_tab.tsx";
 import { PatchesTab } from "./patches_tab.tsx";
+import { SecretsTab } from "./secrets_tab.tsx";
 
 /** Renders the Configuration page. The parameter is the cluster name. */
 export function ConfigurationScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
@@ -28,6 +35,7 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
   const remote = useResource(Cluster, id);
   const sets = useResources(MachineSet, { labels: { [LABEL_CLUSTER]: id } });
   const parts = both(sets, useMembers(id));
+  const versions = useRunningVersions(id, remote.value);
   const create: Action = {
     label: "New patch",
     kind: "primary",
@@ -46,7 +54,7 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
       crumbs={clusterBreadcrumbs(id)}
       actions={remote.value ? [history, create] : []}
       why={[refOf(Cluster, id)]}
-      summary={remote.value && `Talos ${remote.value.spec.talosVersion}`}
+      summary={versions && `Talos ${versions.talos}`}
     >
       <Load of={remote} what="the cluster" empty={<NoCluster id={id} />}>
         {(cluster) => (
@@ -64,6 +72,12 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
                         render: () => <PatchesTab outline={outline} create={create} />,
                       },
                       { id: "image", label: "Image", render: () => <ImageTab outline={outline} /> },
+                      {
+                        id: "manifests",
+                        label: "Manifests",
+                        render: () => <ManifestsTab id={id} />,
+                      },
+                      { id: "secrets", label: "Secrets", render: () => <SecretsTab id={id} /> },
                     ]}
                   />
                 </>

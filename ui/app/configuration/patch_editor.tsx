@@ -25,8 +25,10 @@ import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { creation, update } from "../../core/preview/steps.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
+import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { lostSecrets } from "./draft_secrets.ts";
 import { useDraft } from "./drafts.ts";
+import { parseItemName, withSecretList } from "./item_metadata.ts";
 import { patchDeletion, patchSwitch } from "./patch_proposals.ts";
 import { ResultSection } from "./result.tsx";
 import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";
@@ -61,14 +63,12 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   const scope = stored
     ? scopeOf(stored.metadata.labels, outline.members)
     : scopes.find(({ value }) => value === (draft?.scope ?? scopes[0].value));
-  const { description: described = "", ...annotations } = stored?.metadata.annotations ?? {};
+  const described = stored?.metadata.annotations.description ?? "";
   const { text = stored?.spec.data ?? "", description = described, id: name = "" } = draft ?? {};
-  const id = stored?.metadata.id ?? patchIdOf(cluster, name);
-  const content = {
-    spec: { data: text },
-    labels: scope?.labels ?? {},
-    annotations: { ...stored ? annotations : named(name), ...description && { description } },
-  };
+  const named = parseItemName(cluster, name);
+  const id = stored?.metadata.id ?? named.id;
+  const annotations = annotationsOf(stored, { name: named.name, description, text });
+  const content = { spec: { data: text }, labels: scope?.labels ?? {}, annotations };
   const step = stored && !isGone
     ? update(ConfigPatch, stored, content)
     : creation(ConfigPatch, id, content);
@@ -107,6 +107,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   return (
     <div className="patch-pair">
       <Section title={stored ? id : "New patch"} actions={actions}>
+        {stored && <ManagerNotice metadata={stored.metadata} />}
         {fixed && <Notice tone="offline" title="Read only">{fixed}</Notice>}
         {hasConflict && (
           <EditConflict
@@ -167,26 +168,21 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   );
 }
 
+function annotationsOf(
+  stored: PatchEditorProps["stored"],
+  { name, description, text }: Record<"name" | "description" | "text", string>,
+): Record<string, string> {
+  const given: Readonly<Record<string, string>> = stored?.metadata.annotations ?? { name };
+  const { description: _, ...others } = given;
+  const listed = withSecretList(others, stored?.spec.data ?? "", text);
+  return { ...listed, ...description && { description } };
+}
+
 function readOnlyReason({ metadata: { owner }, spec }: Resource<typeof ConfigPatch>): string {
   if (spec.compressedData.length > 0) {
     return "The patch is compressed, and the server cannot decompress it";
   }
   return owner && `The patch is managed by ${owner}`;
-}
-
-/**
- * Builds a patch ID. IDs set the patch order and must be unique across clusters. Cluster templates
- * number their patches from 200 and 400.
- */
-function patchIdOf(cluster: string, name: string): string {
-  const [, weight = "500", rest] = /^(?:(\d{1,3})-)?(.*)/.exec(name.trim().replace(/\s+/g, "-")) ??
-    [];
-  return `${weight.padStart(3, "0")}-${cluster}-${rest || "draft"}`;
-}
-
-/** The annotation by which `ctl patch` finds a new patch: its name without the weight. */
-function named(name: string): { name: string } {
-  return { name: patchIdOf("", name).replace(/^\d+--/, "") };
 }
 
 function EditConflict(

@@ -42,7 +42,7 @@ function Clusters() {
       <Load of={useClusterRows()} what="clusters" empty={empty}>
         {(rows) => (
           <ul className="entries">
-            {rows.slice(0, MAX_CLUSTERS).map(({ id, health, spec }) => (
+            {rows.slice(0, MAX_CLUSTERS).map(({ id, health, versions }) => (
               <li key={id}>
                 <Link to={path`/clusters/${id}`}>
                   <strong>
@@ -51,7 +51,7 @@ function Clusters() {
                   <Badge pill tone={health.tone}>{health.word}</Badge>{" "}
                   <small className="muted">
                     <Text
-                      value={`Talos ${spec.talosVersion} · Kubernetes ${spec.kubernetesVersion}`}
+                      value={`Talos ${versions.talos} · Kubernetes ${versions.kubernetes}`}
                     />
                   </small>
                 </Link>

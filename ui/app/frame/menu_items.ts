@@ -17,6 +17,7 @@ export const MENU_ITEMS: readonly MenuItem[] = [
   { group: "Provisioning", label: "Git sources", to: "/sources", icon: "git", needs: "Admin", keywords: "gitops drift repository" },
 
   { group: "Operations", label: "Staged upgrades", to: "/upgrades", icon: "upgrade", keywords: "rollout canary waves" },
+  { group: "Operations", label: "Doctor", to: "/doctor", icon: "check", keywords: "findings checks diagnose readiness" },
   { group: "Operations", label: "Notifications", to: "/notifications", icon: "bell", needs: "Admin", keywords: "alerts webhook slack email" },
   { group: "Operations", label: "Backup store", to: "/backup-store", icon: "database", needs: "Admin", keywords: "s3 bucket minio etcd snapshots" },
   { group: "Operations", label: "Offline bundles", to: "/bundles", icon: "archive", needs: "Reader", keywords: "air-gapped airgap registry" },

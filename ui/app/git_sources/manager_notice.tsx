@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import type { Metadata } from "../../../cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { path } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
@@ -15,7 +16,11 @@ export function ManagerNotice({ metadata }: { readonly metadata: Metadata }) {
   const source = sourceOfManager(manager);
   return (
     <Notice title={`Managed by ${manager || "a GitOps tool"}`}>
-      Make changes in the repository: the next sync undoes changes that are made here.{" "}
+      {source
+        ? "A sync restores what the repository defines, so change that there."
+        : "Its next run may undo changes that are made here."}{" "}
+      {source && metadata.type === Cluster.type &&
+        "Patches and manifests that you add here are kept. "}
       {source && isAdmin && <Link to={path`/sources?source=${source}`}>View the source</Link>}
     </Notice>
   );

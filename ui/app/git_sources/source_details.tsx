@@ -4,6 +4,7 @@
 
 import { listedNames } from "../../../base/words.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { path, pathOf } from "../../core/hooks/host.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
@@ -14,6 +15,7 @@ import { Link, Text, Time } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
 import { capitalize } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
+import { RiskNotices } from "../cluster/risks.tsx";
 import { shortCommit, type Source } from "./source_state.ts";
 
 /** Further diffs start collapsed. */
@@ -46,7 +48,10 @@ function Problem({ source: { status, tone, nextStep, suspended } }: { source: So
   );
   // The page has buttons for these two steps.
   const hasButton = status.confirmation !== "" || suspended && status.pending.length > 0;
-  return status.code !== "" && (
+  const hasRiskNotice = status.code === GitSourceReason.GitRiskNotAcknowledged.code &&
+    status.held.some(({ risks }) => risks.length > 0) &&
+    errors.length + status.destructive.length === 0;
+  return status.code !== "" && !hasRiskNotice && (
     <Notice tone={tone} title={capitalize(status.message)}>
       <MessageList of={[...errors, ...status.destructive]} />
       {nextStep && !hasButton && <Text value={nextStep.replaceAll("`", '"')} />}
@@ -134,6 +139,7 @@ export function SourceDetails({ source }: { readonly source: Source }) {
   return (
     <>
       <Problem source={source} />
+      <RiskNotices risks={source.status.held.flatMap(({ risks }) => risks)} />
       <Columns aside={<Settings source={source} />}>
         {pending.length > 0 && (
           <Card title="Changes that are not applied" summary="from the server's state to git">

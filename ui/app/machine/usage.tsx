@@ -32,7 +32,7 @@ const COLUMNS: readonly Column<Filesystem>[] = [
 
 /** Renders the charts of a cluster member. */
 export function MachineUsage({ of }: { of: Remote<Report> }) {
-  return <UsageCharts of={of} rows={ROWS} note={of.value?.error} />;
+  return <UsageCharts of={of} rows={ROWS} note={of.value?.error} isMachine />;
 }
 
 /** Renders the filesystems, if the machine has reported any. */

@@ -34,11 +34,10 @@ import { Card } from "../../core/parts/card.tsx";
 import { Form, Select } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
-import { Table } from "../../core/parts/table.tsx";
-import { Code, Text } from "../../core/parts/text.tsx";
+import { LongText, Table } from "../../core/parts/table.tsx";
+import { Code } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { compareNames } from "../../core/text/order.ts";
-import { visible } from "../../core/text/safe.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { BlockedNotices, HealthBadge, NoCluster } from "../cluster/cluster_parts.tsx";
 import {
@@ -303,11 +302,7 @@ function UpgradeTable(
         {
           title: "Details",
           isSpare: true,
-          cell: ({ text }) => (
-            <span className="two-lines" title={visible(text)}>
-              <Text value={text} />
-            </span>
-          ),
+          cell: ({ text }) => <LongText value={text} />,
           width: 220,
           grow: 2,
         },

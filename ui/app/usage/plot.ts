@@ -20,7 +20,9 @@ export interface Plot {
 }
 
 /** The distances between the ticks of the time axis, in seconds. */
-const TIME_STEPS = [60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800];
+const TIME_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440, 2_880, 5_760]
+  .map((minutes) => minutes * 60);
+const DAY_SECONDS = 86_400;
 
 /** Resolves a color, because a canvas knows no CSS variables. */
 function colorIn(element: HTMLElement, color: string): string {
@@ -49,6 +51,8 @@ function axesOf(element: HTMLElement, metric: Metric): uPlot.Axis[] {
       minute: "2-digit",
       hourCycle: "h23",
     });
+  const day = (seconds: number) =>
+    new Date(seconds * 1000).toLocaleDateString([], { month: "short", day: "numeric" });
   return [
     {
       ...common,
@@ -57,7 +61,7 @@ function axesOf(element: HTMLElement, metric: Metric): uPlot.Axis[] {
       space: 64,
       incrs: TIME_STEPS,
       grid: { show: false },
-      values: (_, splits) => splits.map(clock),
+      values: (_, splits, __, ___, step) => splits.map(step < DAY_SECONDS ? clock : day),
     },
     {
       ...common,

@@ -15,7 +15,10 @@ import "./usage.css";
 
 const Chart = onDemand(async () => (await import("./chart.tsx")).Chart);
 
-const MINUTES = new Map([["15m", 15], ["1h", 60], ["6h", 360]]);
+const MINUTES = new Map([["15m", 15], ["1h", 60], ["6h", 360], ["24h", 1_440], ["7d", 10_080]]);
+
+/** The server keeps the history of a machine for this long. */
+const MACHINE_MINUTES = 360;
 
 /** A history that is shorter than the period fills the chart, unless it is shorter than this. */
 const SHORTEST_MS = 120_000;
@@ -34,10 +37,11 @@ interface UsageProps {
   rows: readonly (readonly Metric[])[];
   /** Why values are missing. */
   note: string | false | undefined;
+  isMachine?: boolean;
 }
 
 /** Renders the charts, and the buttons that select their period. */
-export function UsageCharts({ of, rows, note }: UsageProps) {
+export function UsageCharts({ of, rows, note, isMachine }: UsageProps) {
   const [period, setPeriod] = useParam("period", "1h");
   const data = useMemo(() => of.value && periodOf(of.value, MINUTES.get(period) ?? 60), [
     of.value,
@@ -49,7 +53,9 @@ export function UsageCharts({ of, rows, note }: UsageProps) {
         <h2>Usage</h2>
         <span className="muted grow">{note && <Text value={note} />}</span>
         <div className="periods" role="group" aria-label="Period">
-          {[...MINUTES.keys()].map((name) => (
+          {[...MINUTES].filter(([, minutes]) => !isMachine || minutes <= MACHINE_MINUTES).map((
+            [name],
+          ) => (
             <button
               key={name}
               type="button"
@@ -91,7 +97,10 @@ function ChartCard({ metric, data }: { metric: Metric; data: PlotWindow }) {
         <h3 className="stat-label grow">{metric.title}</h3>
         {hovered !== undefined && at && (
           <small className="muted">
-            {new Date(at.timeMs).toLocaleTimeString([], { hourCycle: "h23" })}
+            {new Date(at.timeMs).toLocaleTimeString([], {
+              hourCycle: "h23",
+              weekday: data.toMs - at.timeMs > MACHINE_MINUTES * 60_000 ? "short" : undefined,
+            })}
           </small>
         )}
       </div>

@@ -11,10 +11,24 @@
 import { compareNames } from "../text/order.ts";
 import { type MachineRow, type MachineState, STATES_BY_SEVERITY, stateWord } from "./row.ts";
 
-type Test = (row: MachineRow) => boolean;
+type Test<R = MachineRow> = (row: R) => boolean;
+
+type Labelled = Pick<MachineRow, "labels">;
+
+/** A parsed filter. */
+export interface Filter<R> {
+  readonly matches: Test<R>;
+  readonly problem?: string;
+}
 
 /** The prefix of system labels. Filters may omit it. */
 export const SYSTEM_LABEL_PREFIX = "omni.sidero.dev/";
+
+/** The labels that users have set. The result has no inherited properties. */
+export function userLabelsOf(labels: Labelled["labels"]): Labelled["labels"] {
+  const own = Object.entries(labels).filter(([name]) => !name.startsWith(SYSTEM_LABEL_PREFIX));
+  return Object.setPrototypeOf(Object.fromEntries(own), null);
+}
 
 const MAX_LENGTH = 4_000;
 const FIELDS = [
@@ -54,6 +68,8 @@ const FLAGS = new Map<string, Test>([
   ),
   ["connected", (row) => row.isConnected],
   ["locked", (row) => row.isLocked],
+  ["cordoned", (row) => row.cordon !== "" && row.cordon !== "drain pending"],
+  ["drained", (row) => row.cordon === "drained"],
   ["available", (row) => row.isAvailable],
 ]);
 
@@ -71,7 +87,7 @@ function unquote(text: string): string {
 }
 
 /** Returns the value of a label. The name may omit the system prefix or differ in case. */
-export function labelOf({ labels }: MachineRow, key: string): string | undefined {
+export function labelOf({ labels }: Labelled, key: string): string | undefined {
   const exact = labels[key] ?? labels[SYSTEM_LABEL_PREFIX + key.toLowerCase()];
   if (exact !== undefined) return exact;
   for (const name in labels) {
@@ -194,7 +210,11 @@ function ofTerm(key: string | undefined, sign: string, value: string): Test | st
   if (key.toLowerCase() === "talos" && value !== '""') {
     return ofVersion(sign.replace(":", "="), value);
   }
-  if (sign === ":") return ofField(key, value);
+  return sign === ":" ? ofField(key, value) : ofLabel(key, sign, value);
+}
+
+/** Compares the value of a label, as in `site=north` or `cores>=16`. */
+export function ofLabel(key: string, sign: string, value: string): Test<Labelled> | string {
   const name = unquote(key);
   if (!/[<>]/.test(sign)) {
     const matches = memoize(oneOf(value));
@@ -207,15 +227,23 @@ function ofTerm(key: string | undefined, sign: string, value: string): Test | st
   };
 }
 
-/** Parses a filter. */
-export function parseFilter(text: string): { readonly matches: Test; readonly problem?: string } {
+/** Parses a filter of machines. */
+export function parseFilter(text: string): Filter<MachineRow> {
+  return parseTerms(text, ofTerm);
+}
+
+/** Parses a filter. `testOf` returns the test of a term without its negation, or an error message. */
+export function parseTerms<R>(
+  text: string,
+  testOf: (key: string | undefined, sign: string, value: string) => Test<R> | string,
+): Filter<R> {
   if (text.length > MAX_LENGTH) {
     return { matches: () => false, problem: `A filter has at most ${MAX_LENGTH} characters` };
   }
-  const tests: Test[] = [];
+  const tests: Test<R>[] = [];
   for (const [, not, key, sign = "", value = ""] of text.matchAll(TERM)) {
     if (key === undefined && value === "") continue;
-    const test = ofTerm(key, sign.trim(), value);
+    const test = testOf(key, sign.trim(), value);
     if (typeof test === "string") return { matches: () => false, problem: test };
     tests.push((not === "!") === sign.includes("!") ? test : (row) => !test(row));
   }

@@ -50,6 +50,15 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
     only: ["that are workers and not locked", (row) => row.role === "worker" && !row.isLocked],
   },
   { label: "Unlock", when: (row) => row.isLocked },
+  { label: "Cancel reboot", when: (row) => row.isRebootRequested },
+  {
+    label: "Cordon",
+    when: (row) => isMember(row) && row.cordon === "",
+    keywords: "unschedulable",
+  },
+  { label: "Drain", when: isMember, keywords: "evict pods maintenance" },
+  // A disconnected machine cannot report that its node is cordoned.
+  { label: "Uncordon", when: (row) => row.cordon !== "" || isMember(row) && !row.isConnected },
   { label: "Shut down", only: CONNECTED },
   {
     label: "Power on",

@@ -7,7 +7,7 @@ import { hardwareOf } from "../fleet/hardware.ts";
 import { type MachineRow, reasonOf, stateWord } from "../fleet/row.ts";
 import { StateBadge } from "../fleet/state_badge.tsx";
 import { weightOf } from "../fleet/summary.ts";
-import type { Column } from "../parts/table.tsx";
+import { type Column, LongText } from "../parts/table.tsx";
 import { Text, Time } from "../parts/text.tsx";
 import { csv } from "../text/safe.ts";
 
@@ -47,7 +47,11 @@ export function columnsOf(labels: readonly string[], hasReasons: boolean): Colum
       plain(name, 100, 1, (row) => labelOf(row, name)?.replace(/^$/, "✓") ?? "")
     ),
     ...hasReasons
-      ? [{ ...plain("Reason", 100, 3, (row) => row.reason), cell: reasonOf, isSpare: true }]
+      ? [{
+        ...plain("Reason", 300, 6, (row) => row.reason),
+        cell: (row: MachineRow) => <LongText value={reasonOf(row)} />,
+        isSpare: true,
+      }]
       : [],
     { ...plain("Talos", 80, 0, (row) => row.talos), isSpare: true },
     { title: "Address", isSpare: true, cell: (row) => row.addresses.split(" ", 1)[0] },

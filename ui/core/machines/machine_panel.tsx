@@ -80,6 +80,7 @@ function MachineFacts({ row }: { row: MachineRow }) {
           ),
         ],
         ["Role", row.isLocked ? `${row.role}, locked` : row.role],
+        ["Scheduling", row.cordon],
         ["Talos", row.talos],
         ["Hardware", hardwareOf(row, "arch", "cores", "mem", "storage")],
         ["Addresses", row.addresses.replaceAll(" ", ", ")],

@@ -23,6 +23,8 @@ interface Operation {
   readonly method: keyof typeof MachineOperationService.method;
   /** The equivalent `ctl machine` subcommand and its flags. */
   readonly words: readonly [string, ...string[]];
+  /** The equivalent `ctl` command, if it is not `machine`. */
+  readonly group?: string;
   readonly weight?: Plan["weight"];
 }
 
@@ -34,6 +36,10 @@ const WIPE = {
 
 const OPERATIONS = {
   "Reboot": { method: "reboot", words: ["reboot", "--no-wait"], weight: "reboot" },
+  "Cancel reboot": { method: "cancelReboot", group: "delete", words: ["disruptionrequests"] },
+  "Cordon": { method: "cordon", words: ["cordon"] },
+  "Uncordon": { method: "uncordon", words: ["uncordon"] },
+  "Drain": { method: "drain", words: ["drain", "--no-wait"], weight: "restart" },
   "Shut down": { method: "shutdown", words: ["shutdown"] },
   "Power on": { method: "powerOn", words: ["power-on", "--no-wait"] },
   "Lock": { method: "lock", words: ["lock"] },
@@ -64,6 +70,7 @@ const TIMEOUT_MS = 150_000;
 
 function stepText(verb: Verb, { name, cluster }: MachineRow): string {
   if (verb === "Remove from cluster") return `Remove ${name} from ${cluster} and wipe it`;
+  if (verb === "Cancel reboot") return `Cancel the reboot of ${name}`;
   return verb === "Wipe disks" ? `Wipe disks of ${name}` : `${verb} ${name}`;
 }
 
@@ -91,7 +98,8 @@ export async function planCalls(
       problems: [`At most ${count(MAX_MACHINES, "machine")} at a time: select fewer`],
     };
   }
-  const { method, words: [subcommand, ...flags], weight }: Operation = OPERATIONS[verb];
+  const { method, group = "machine", words: [subcommand, ...flags], weight }: Operation =
+    OPERATIONS[verb];
   const ask = ({ id }: MachineRow, dryRun: boolean) =>
     api.client(MachineOperationService)[method]({ ...choices, machine: id, dryRun }, {
       timeoutMs: TIMEOUT_MS,
@@ -109,6 +117,8 @@ export async function planCalls(
     const isMemberOfEtcd = row.role === "control plane" && TAKE_DOWN.includes(verb);
     if (typeof answer === "string") {
       skipped.push(`${row.name}: ${answer}`);
+    } else if (verb === "Cancel reboot" && answer?.length === 0) {
+      skipped.push(`${row.name}: it has no requested reboot`);
     } else if (isMemberOfEtcd && weakened.has(row.cluster)) {
       // Each dry run assumed that the other control planes stay up.
       skipped.push(
@@ -134,7 +144,7 @@ export async function planCalls(
         `${all.length > 1 ? `Each of ${count(all.length, "machine")}` : all[0]?.row.name}: ${text}.`
       ),
     ],
-    command: taken.map(({ id }) => ctl("machine", subcommand, id, ...flags, ...flagsOf(choices)))
+    command: taken.map(({ id }) => ctl(group, subcommand, id, ...flags, ...flagsOf(choices)))
       .join("\n"),
     name: taken.length === 1 ? taken[0]?.name : subcommand,
     follow: taken.map(machineRef),
@@ -153,9 +163,10 @@ export async function findOverride(
   rows: readonly MachineRow[],
   plan: Plan,
 ): Promise<"now" | "force" | undefined> {
-  if (plan.steps.length === rows.length || (verb !== "Reboot" && verb !== "Shut down")) return;
+  if (plan.steps.length === rows.length || !["Reboot", "Shut down", "Drain"].includes(verb)) return;
   // `--force` risks etcd quorum, so it is offered only for a single machine.
-  for (const flag of rows.length === 1 ? ["now", "force"] as const : ["now"] as const) {
+  const mayForce = rows.length === 1 && verb !== "Drain";
+  for (const flag of mayForce ? ["now", "force"] as const : ["now"] as const) {
     const { steps } = await planCalls(api, verb, rows, { [flag]: true });
     if (steps.length > plan.steps.length) return flag;
   }

@@ -40,8 +40,21 @@ function useTicks() {
   return [ticked, propsOf] as const;
 }
 
-/** Asks for the labels to set and to remove. */
+/** Asks for the labels to set on machines and to remove from them. */
 export function LabelForm({ rows, onPlan }: FormProps) {
+  return (
+    <LabelEditForm
+      rows={rows}
+      onSubmit={(labels, dropped) => onPlan((api) => planLabels(api, rows, labels, dropped))}
+    />
+  );
+}
+
+/** Asks for the labels to set and to remove. */
+export function LabelEditForm({ rows, onSubmit }: {
+  rows: readonly Pick<MachineRow, "labels">[];
+  onSubmit(labels: Record<string, string>, dropped: readonly string[]): void;
+}) {
   const [text, setText] = useState("");
   const [dropped, tick] = useTicks();
   const present = useMemo(
@@ -57,7 +70,7 @@ export function LabelForm({ rows, onPlan }: FormProps) {
     <Form
       disabled={error ??
         (Object.keys(labels).length + dropped.length === 0 && "Enter a label first")}
-      onSubmit={() => onPlan((api) => planLabels(api, rows, labels, dropped))}
+      onSubmit={() => onSubmit(labels, dropped)}
     >
       <TextField
         label="Labels to set"

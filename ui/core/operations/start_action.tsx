@@ -12,7 +12,7 @@ import { StateBadge } from "../fleet/state_badge.tsx";
 import { useFleet } from "../hooks/fleet.ts";
 import { Button } from "../parts/button.tsx";
 import { Dialog } from "../parts/dialog.tsx";
-import { type Column, Table } from "../parts/table.tsx";
+import { type Column, LongText, Table } from "../parts/table.tsx";
 import { type Proposal, usePropose } from "../preview/proposal.ts";
 import { Text } from "../parts/text.tsx";
 import { count, formatList } from "../text/format.ts";
@@ -48,7 +48,7 @@ export function StartMachineAction(
   const preview = (makePlan: Proposal["plan"]): void =>
     propose({
       title: `${actionName}: ${whom}`,
-      verb: actionName === "Label" || actionName === "Cancel replacement" ? "Apply" : actionName,
+      verb: actionName === "Label" || actionName.startsWith("Cancel") ? "Apply" : actionName,
       onDone: onClose,
       async plan(api) {
         const plan = await makePlan(api);
@@ -91,9 +91,9 @@ export function StartMachineAction(
 
 const COLUMNS: readonly Column<MachineRow>[] = [
   { title: "Machine", width: 160, cell: (row) => row.name },
-  { title: "State", grow: 0, cell: (row) => <StateBadge row={row} /> },
+  { title: "State", width: 140, grow: 0, cell: (row) => <StateBadge row={row} /> },
   { title: "Cluster", cell: (row) => row.cluster },
-  { title: "Reason", grow: 3, cell: reasonOf },
+  { title: "Reason", grow: 3, cell: (row) => <LongText value={reasonOf(row)} /> },
 ];
 
 function Progress({ ids }: { ids: ReadonlySet<string> }) {

@@ -104,8 +104,18 @@ export function TextField(
   );
 }
 
-/** A multi-line text field. */
-export function TextArea(props: FieldProps<string> & { rows?: number; placeholder?: string }) {
+/** A browser may send the text to a spelling service, or store it to restore the tab. */
+const SECRET_TEXT: object = {
+  className: "secret",
+  spellcheck: false,
+  autoComplete: "off",
+  autoCapitalize: "off",
+};
+
+/** A multi-line text field. Unlike a password field, a secret one keeps pasted line breaks. */
+export function TextArea(
+  props: FieldProps<string> & { rows?: number; placeholder?: string; isSecret?: boolean },
+) {
   const { value, onChange, rows = 4, placeholder } = props;
   return (
     <Field of={props}>
@@ -113,6 +123,7 @@ export function TextArea(props: FieldProps<string> & { rows?: number; placeholde
         <textarea
           {...names}
           value={value}
+          {...props.isSecret && SECRET_TEXT}
           rows={rows}
           placeholder={placeholder}
           onInput={(event) => onChange(event.currentTarget.value)}

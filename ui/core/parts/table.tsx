@@ -12,7 +12,7 @@ import { useSize } from "../hooks/size.ts";
 import { sortedBy } from "../text/order.ts";
 import { visible } from "../text/safe.ts";
 import { type SelectionProps, useCursor } from "./cursor.ts";
-import { shown } from "./text.tsx";
+import { shown, Text } from "./text.tsx";
 
 /** One column. */
 export interface Column<R> {
@@ -155,6 +155,15 @@ export function Table<R>(props: TableProps<R>) {
         })}
       </div>
     </div>
+  );
+}
+
+/** A sentence in a cell: on two lines, and whole in the tooltip. */
+export function LongText({ value }: { value: string }) {
+  return (
+    <span className="two-lines" title={visible(value)}>
+      <Text value={value} />
+    </span>
   );
 }
 

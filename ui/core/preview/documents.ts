@@ -16,6 +16,7 @@ import {
 } from "../../../proto/gen/cosi/resource_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
+import { keyOf } from "../../../resources/yaml_read.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
 import { ctl, shellWord, visible } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";
@@ -29,16 +30,20 @@ function documentOf(
   if (resource === undefined) return "";
   const metadata = { ...resource.metadata, created: undefined, updated: undefined, finalizers: [] };
   // Unset messages and empty lists mean the same when they are omitted.
-  const yamlSpec = encodeYamlSpec(type.schema, resource.spec).replace(
-    /^\w+: (?:null|\[\])\n/gm,
-    "",
-  );
+  const yamlSpec = encodeYamlSpec(type.schema, resource.spec)
+    .replace(/^\w+: (?:null|\[\])\n/gm, "")
+    // `ctl apply` reads the name of an enum value as well as its number.
+    .replace(/^(\w+): (\d+)$/gm, (line, key, number) => {
+      const field = type.schema.fields.find(({ name }) => keyOf(name) === key);
+      const name = field?.enum?.value[Number(number)]?.name;
+      return name === undefined ? line : `${key}: ${name}`;
+    });
   return yamlDocument({ metadata, yamlSpec: yamlSpec || "{}\n" })
     .replace(/^ {4}version: .*\n {4}owner: .*\n {4}phase: .*\n/m, "");
 }
 
 /** The text of a patch or of manifests. */
-function dataOf(resource: Resource<ResourceType> | undefined): string {
+export function dataOf(resource: Resource<ResourceType> | undefined): string {
   const spec = resource?.spec;
   return spec && "data" in spec && typeof spec.data === "string" ? spec.data : "";
 }

@@ -75,12 +75,12 @@ export async function computePreview(api: Api, plan: Plan): Promise<PreviewResul
   const writes = plan.steps.filter(isWrite);
   const problems = [...plan.problems ?? [], ...writes.flatMap(findSecretPlaceholders)];
   const clashes: WriteConflict[] = [];
-  if (writes.length === 0) {
+  const reply = writes.length === 0
+    ? plan.preview
+    : await api.client(PreviewService).preview({ changes: changesOf(writes) });
+  if (reply === undefined) {
     return { plan, problems, clashes, effects: [], actions: [], risks: [], isComplete: true };
   }
-  const reply = await api.client(PreviewService).preview({
-    changes: changesOf(writes),
-  });
   problems.push(...reply.problems.map(({ text }) => text));
   for (const [at, write] of problems.length > 0 ? [] : writes.entries()) {
     const { type, id, before, after } = write;
@@ -101,12 +101,17 @@ export async function computePreview(api: Api, plan: Plan): Promise<PreviewResul
   return { plan, problems: [...new Set(problems)], clashes, effects, actions, risks, isComplete };
 }
 
-/** Adds the steps that acknowledge the risks. They come last, because the cluster may be new. */
+/**
+ * Adds the steps that acknowledge the risks. They follow writes, because the cluster may be new, and
+ * precede calls, which refuse a risk without an acknowledgement.
+ */
 export function withAcknowledgements(forecast: PreviewResult): PreviewResult {
-  const steps = unacknowledgedOf(forecast).map(({ id, cluster }) =>
+  const { plan } = forecast;
+  const added = unacknowledgedOf(forecast).map(({ id, cluster }) =>
     creation(RiskAcknowledgement, id, { labels: { [LABEL_CLUSTER]: cluster } })
   );
-  return { ...forecast, plan: { ...forecast.plan, steps: [...forecast.plan.steps, ...steps] } };
+  const steps = plan.preview ? [...added, ...plan.steps] : [...plan.steps, ...added];
+  return { ...forecast, plan: { ...plan, steps } };
 }
 
 /** Returns the most severe impact of the change. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Renders a preview: the requested changes on the left, and their expected effects on the right.
+ * Renders a preview: the expected effects first, and then the requested changes.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import { Button } from "../parts/button.tsx";
 import { Conflict, Diff } from "../parts/diff.tsx";
 import { Code, Text, Time } from "../parts/text.tsx";
 import { count, formatNumber } from "../text/format.ts";
-import { commandOf, masked, readableOf } from "./documents.ts";
+import { commandOf, dataOf, masked, readableOf } from "./documents.ts";
 import { type PreviewResult, weightOf, type WriteConflict } from "./preview_result.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, titleOf, type Write } from "./steps.ts";
@@ -101,10 +101,6 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
           </Notice>
         )}
         <div className="split forecast">
-          <section className="stack tight" aria-label="Requested changes" tabIndex={0}>
-            <h3>Requested changes{steps.length > 1 && `: ${count(steps.length, "step")}`}</h3>
-            <Request plan={plan} />
-          </section>
           <section className="stack tight" aria-label="Expected effects" tabIndex={0}>
             <div className="row">
               <h3>Expected effects</h3>
@@ -126,6 +122,10 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
               <p className="muted">The preview timed out, so this list is incomplete.</p>
             )}
             {isQuiet && isComplete && <p className="muted">No side effects expected.</p>}
+          </section>
+          <section className="stack tight" aria-label="Requested changes" tabIndex={0}>
+            <h3>Requested changes{steps.length > 1 && `: ${count(steps.length, "step")}`}</h3>
+            <Request plan={plan} />
           </section>
         </div>
         {command && (
@@ -150,6 +150,10 @@ function withoutName(document: string): string {
 function Request({ plan }: { plan: Plan }) {
   const { steps } = plan;
   const [first, more] = useFirst(steps);
+  // The documents of several new resources are mostly defaults and internal labels.
+  const isOpen = ({ before, after }: Write, at: number): boolean =>
+    after !== undefined && (at === 0 || steps.length <= 3) &&
+    (before !== undefined || steps.length === 1 || dataOf(after) !== "");
   if (steps.length === 0) return <p className="muted">No changes to apply.</p>;
   return (
     <ul className="stack tight">
@@ -157,7 +161,7 @@ function Request({ plan }: { plan: Plan }) {
         <li key={at}>
           {isWrite(step)
             ? (
-              <details open={step.after !== undefined && (at === 0 || steps.length <= 3)}>
+              <details open={isOpen(step, at)}>
                 <summary>
                   {step.type === MachineSetNode
                     ? <NodeTitle step={step} />

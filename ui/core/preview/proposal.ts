@@ -9,6 +9,7 @@
 
 import { createContext, type ReactNode, useContext } from "react";
 import type { Ref } from "../../../cosi/resource.ts";
+import type { PreviewReply } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import type { Api } from "../connection/api.ts";
 import type { Step } from "./steps.ts";
@@ -25,6 +26,8 @@ export interface Plan {
   readonly problems?: readonly string[] | undefined;
   /** Risks that the server's preview of the steps does not find. */
   readonly risks?: readonly Risk[] | undefined;
+  /** The server's preview of a plan that only makes calls. */
+  readonly preview?: PreviewReply | undefined;
   /** The requested items that are skipped, each with its reason. */
   readonly skipped?: readonly string[] | undefined;
   readonly weight?: "restart" | "reboot" | "dataLoss" | undefined;

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows the risks that hold back a stored change, and acknowledges them. @module */
+
+import { useState } from "react";
+import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Button } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, TextField } from "../../core/parts/form.tsx";
+import { ReasonCode } from "../../core/parts/help_link.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { type Proposal, usePropose } from "../../core/preview/proposal.ts";
+import { put } from "../../core/preview/steps.ts";
+import { count } from "../../core/text/format.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { clusterOperatorRole } from "./cluster_view.ts";
+
+/** The others appear as these are resolved. */
+const MAX_SHOWN = 5;
+
+function sentenceOf({ message, advice }: Risk): string {
+  return `Risk: ${message}; ${advice}.`;
+}
+
+function acknowledgement(risk: Risk, comment: string): Proposal {
+  const { id, cluster, message } = risk;
+  const content = { spec: { comment }, labels: { [LABEL_CLUSTER]: cluster } };
+  return {
+    title: `Acknowledge risk ${id}`,
+    verb: "Acknowledge",
+    plan: async (api) => ({
+      steps: [await put(api, RiskAcknowledgement, id, content)],
+      notes: [`The change goes ahead in ${cluster}, although ${message}.`],
+      command: ctl("risk", "acknowledge", id, ...comment ? ["--comment", comment] : []),
+      follow: [],
+    }),
+  };
+}
+
+function RiskDialog({ risk, onClose }: { readonly risk: Risk; onClose(): void }) {
+  const propose = usePropose();
+  const [comment, setComment] = useState("");
+  return (
+    <Dialog title="Acknowledge a risk" onClose={onClose}>
+      <Form
+        needs={clusterOperatorRole(risk.cluster)}
+        onSubmit={() => propose({ ...acknowledgement(risk, comment.trim()), onDone: onClose })}
+      >
+        <Notice tone="attention">{sentenceOf(risk)}</Notice>
+        <TextField
+          label="Comment"
+          value={comment}
+          onChange={setComment}
+          hint="Why the risk is acceptable, for the audit log."
+        />
+      </Form>
+    </Dialog>
+  );
+}
+
+/** Renders a notice for each risk that is refused or waits for an acknowledgement. */
+export function RiskNotices({ risks }: { readonly risks: readonly Risk[] }) {
+  const [chosen, choose] = useState<Risk>();
+  const waits = ({ verdict }: Risk) => verdict === RiskVerdict.UNACKNOWLEDGED;
+  const refused = risks.filter(({ verdict }) => verdict === RiskVerdict.REFUSED);
+  return (
+    <>
+      {[...risks.filter(waits), ...refused].slice(0, MAX_SHOWN).map((risk) => (
+        <Notice
+          key={risk.id}
+          tone="attention"
+          title={`A change of cluster ${risk.cluster} ${
+            waits(risk) ? "waits for an acknowledgement" : "is refused"
+          }`}
+        >
+          <div className="stack tight">
+            <Text value={sentenceOf(risk)} />
+            <div className="row">
+              {waits(risk) && (
+                <Button
+                  label="Acknowledge the risk"
+                  needs={clusterOperatorRole(risk.cluster)}
+                  run={() => choose(risk)}
+                />
+              )}
+              <div className="row dotted muted">
+                <ReasonCode code={risk.code} />
+                {risk.count > 0 && <span>{count(risk.count, "machine")}</span>}
+              </div>
+            </div>
+          </div>
+        </Notice>
+      ))}
+      {chosen && <RiskDialog risk={chosen} onClose={() => choose(undefined)} />}
+    </>
+  );
+}
+
+/** Renders the risks of a cluster's pending changes. */
+export function ClusterRisks({ id }: { readonly id: string }) {
+  return <RiskNotices risks={useExisting(ClusterRiskStatus, id).value?.spec.risks ?? []} />;
+}

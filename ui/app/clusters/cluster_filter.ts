@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Parses the filter of the cluster list. @module */
+
+import { type Filter, labelOf, ofLabel, parseTerms } from "../../core/fleet/filter.ts";
+import { matching } from "../../core/text/matching.ts";
+
+interface Filtered {
+  readonly words: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** A label term matches the whole value, so that `env=prod` does not select `env=prod-test`. */
+export function parseClusterFilter(text: string): Filter<Filtered> {
+  return parseTerms<Filtered>(text, (key, sign, value) => {
+    if (key !== undefined && sign !== ":") return ofLabel(key, sign, value);
+    if (key?.toLowerCase() === "label") return (row) => labelOf(row, value) !== undefined;
+    const matches = matching(`${key ?? ""}${sign}${value}`);
+    return ({ words }) => matches(words);
+  });
+}
