@@ -2,8 +2,9 @@
 
 /** The controlling terminal on Linux and macOS, through the C library. @module */
 
+import { fstatSync } from "node:fs";
 import { openCLibrary } from "../base/c_library.ts";
-import { codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../base/errors.ts";
 import { cLibraryOf, HOST } from "./platform.ts";
 import type { TerminalAccess } from "./terminal_access.ts";
 
@@ -49,12 +50,27 @@ function openTerminal(): number {
   return tty;
 }
 
-function peek(libc: Library, bytes: Uint8Array, waitMs: number): number {
+/**
+ * Copies the start of standard input without consuming it.
+ *
+ * @throws CodedError `cancelled` for a pipe with input on macOS, because the input may be an "n".
+ */
+export function peek(
+  libc: Pick<Library, "poll" | "pread" | "lseek" | "recv" | "tee" | "pipe" | "read" | "close">,
+  bytes: Uint8Array,
+  waitMs: number,
+  unreadBytes: () => number = () => fstatSync(STDIN).size,
+): number {
   if (libc.poll(new Int32Array([STDIN, POLLIN]), 1n, waitMs) <= 0) return 0;
   const size = BigInt(bytes.length);
   // Each call fails unless the input is of its kind: a file, a socket, a pipe.
   let length = libc.pread(STDIN, bytes, size, libc.lseek(STDIN, 0n, SEEK_CUR));
   if (length < 0) length = libc.recv(STDIN, bytes, size, MSG_PEEK);
+  if (length < 0 && !libc.tee && unreadBytes() > 0) {
+    const message = "Canceled: standard input is a pipe, whose answer this system cannot read " +
+      "without consuming it; add --yes to confirm";
+    throw new CodedError("cancelled", message);
+  }
   const ends = new Int32Array(2);
   if (length < 0 && libc.tee && libc.pipe(ends) === 0) {
     const [output = -1, input = -1] = ends;
