@@ -71,7 +71,7 @@ Deno.test("commands that wait report what happened", async (test) => {
     await expect(
       1,
       `template sync -f ${template} --wait --timeout 1s`,
-      /not rolled out: .*health gate/,
+      /not rolled out: .*(?:health gate|keeps exiting)/,
     );
     await removeResource(state, ConfigPatch, "bad");
     await completes();
