@@ -20,7 +20,8 @@ const STATUSES: Readonly<Partial<Record<ErrorCode, number>>> = {
   resourceExhausted: 429,
   unauthenticated: 401,
   unavailable: 503,
-  unimplemented: 501,
+  // Every described method exists, so a handler means that it does not support these arguments.
+  unimplemented: 400,
 };
 
 /** What a response says about an error besides its code and message. */

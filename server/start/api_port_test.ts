@@ -54,4 +54,6 @@ Deno.test("the API port counts the calls that it refuses while the server starts
     code: "unavailable",
   });
   deepStrictEqual(started, ["Get"]);
+  const reply = await fetch(`http://127.0.0.1:${port}/api/v1/changes`, { method: "POST" });
+  deepStrictEqual([reply.status, (await reply.json()).error.code], [503, "unavailable"]);
 });
