@@ -11,6 +11,8 @@ const FILES = [
   "server/api/authorizer_callers_test.ts",
   "server/api/authorizer_scopes_test.ts",
   "server/api/authorizer_streams_test.ts",
+  "server/api/bearer_tokens_test.ts",
+  "server/api/token_exchange_test.ts",
   "server/services/history/service_test.ts",
   "server/services/secrets/service_test.ts",
   "tests/access/rights_property_test.ts",

@@ -45,6 +45,8 @@ Deno.test({
         new RegExp(`^batuta ${VERSION} `),
       );
       match(await runProgram(`${prefix}/bin/batutactl`, ["version", "--client"]), /^Client: /);
+      const importing = ["-e", 'import("batuta/client").then((m) => console.log(m.createClient))'];
+      match(await runProgram("node", importing, { cwd: `${prefix}/lib` }), /Function/);
       // Use an empty cache, so that the build must fetch everything.
       await visitLab([`${prefix}/bin/batuta`], { DENO_DIR: `${elsewhere}/cache` });
       const example = `${prefix}/lib/node_modules/batuta/docs/examples/hello`;
