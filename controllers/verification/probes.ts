@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Lists and runs the probes of a machine. They use only images that the machine already has.
+ * Lists and runs the probes of a machine. They download no image.
  *
  * @module
  */
@@ -19,6 +19,7 @@ import {
 import { type ConfigDocument, configFacts } from "../../talos/config/documents.ts";
 import type { ProbeKind } from "../../lang/probe_kinds.ts";
 import { settingsOf } from "../../talos/config/kubernetes_components.ts";
+import { hasMirror } from "../../talos/config/site.ts";
 import type { ProbeCalls } from "../../talos/probes.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { hashOf } from "./deferred.ts";
@@ -56,6 +57,13 @@ export interface Outcome {
 }
 
 const MAX_REGISTRIES = 6;
+/** A repository of each common registry. Most registries deny access to one that does not exist. */
+const PUBLIC_REPOSITORIES = [
+  "registry.k8s.io/pause",
+  "docker.io/library/busybox",
+  "ghcr.io/siderolabs/kubelet",
+  "quay.io/prometheus/busybox",
+];
 const MAX_CAUSE_LENGTH = 220;
 const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
 const SANDBOX_IMAGE = /\/pause[:@]/;
@@ -75,14 +83,18 @@ export async function listProbes(
     canonicalAddress(joinHost.replace(/^\[|\]$/g, "")) === undefined;
   const images = kinds.includes("pull") ? await listImages(talos, node, signal) : [];
   const kubelet = repositoryOf(settingsOf(documents, "kubelet").image);
+  const used = [...onePerRegistry(images), ...kubelet === "" ? [] : [kubelet]];
+  // The first machine tests the change for the others, which may use registries that it does not.
+  const mirrored = PUBLIC_REPOSITORIES.filter((each) =>
+    hasMirror(documents, registryOf(each)) && !used.map(registryOf).includes(registryOf(each))
+  );
   const ports = (list: number[], isFromWorker = false) =>
     list.map((port) => ({ target: String(port), isFromWorker }));
   const targets: Record<ProbeKind, readonly { target?: string; isFromWorker?: boolean }[]> = {
     dns: [{}, ...isName ? [{ target: joinHost }] : []],
     time: [{}],
     container: [{}],
-    pull: [...onePerRegistry(images), ...kubelet === "" ? [] : [kubelet]]
-      .map((target) => ({ target })),
+    pull: [...used, ...mirrored].map((target) => ({ target })),
     connect: node.isControlPlane
       ? [
         ...ports([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
@@ -95,6 +107,10 @@ export async function listProbes(
   );
 }
 
+function registryOf(image: string): string {
+  return image.replace(/\/.*/, "");
+}
+
 function repositoryOf(image: string): string {
   return image.replace(/@.*/, "").replace(/:[^:/]*$/, "");
 }
@@ -104,7 +120,7 @@ function onePerRegistry(images: readonly string[]): string[] {
   const sorted = images.toSorted((a, b) =>
     Number(SANDBOX_IMAGE.test(b)) - Number(SANDBOX_IMAGE.test(a))
   );
-  return [...Map.groupBy(sorted, (image) => image.replace(/\/.*/, "")).values()]
+  return [...Map.groupBy(sorted, registryOf).values()]
     .slice(0, MAX_REGISTRIES).map(([image = ""]) => repositoryOf(image) + /@.*/.exec(image));
 }
 
@@ -154,7 +170,7 @@ export async function runProbes(
   return new Map([...direct, ...outcomes]);
 }
 
-/** Talos pulls the kubelet's image itself. That probe names a repository, without a digest. */
+/** Talos itself asks for a repository without a digest, such as the kubelet's. */
 function needsPod({ kind, target }: Probe): boolean {
   return kind === "container" || kind === "connect" || kind === "pull" && target.includes("@");
 }

@@ -214,7 +214,8 @@ function textsOf(value: unknown): string[] {
   return Array.isArray(value) ? value.map(String) : [];
 }
 
-function hasMirror(documents: readonly ConfigDocument[], registry: string): boolean {
+/** Whether a configuration has a mirror for the registry. */
+export function hasMirror(documents: readonly ConfigDocument[], registry: string): boolean {
   const old = valueOf(documents, MAIN_KIND, "machine", "registries", "mirrors");
   return Object.hasOwn(old, registry) ||
     documents.some(({ kind, name }) => kind === "RegistryMirrorConfig" && name === registry);
