@@ -57,7 +57,8 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       const [, text] = await ctl(server, "explain", "cluster", "one");
       match(text, /^Action required: kubelet keeps exiting after .*\(config patch "500-pods"\)$/m);
       match(text, /Log: +kubelet: failed to parse kubelet flag: unknown flag: --max-podz$/m);
-      const change = String(patches[0]?.firstChange);
+      doesNotMatch(text, /MachineNotReady/);
+    const change = String(patches[0]?.firstChange);
       match(text, new RegExp(`Revert: +batuta ctl revert ${change} `));
       await site.revert("600-unrelated");
       await within(DEADLINE_MS, "only the bad patch is left", () => !all.some(has("unrelated")));

@@ -74,7 +74,12 @@ export function causesOf(explanation: Explanation): Cause[] {
 
 /** Groups equal causes; the most urgent problem comes first, then the most frequent. */
 export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
-  const groups = Map.groupBy(all, ({ reason, general }) => `${reason.code} ${general}`);
+  // That a machine is not ready adds nothing to its incident.
+  const failed = new Set(all.flatMap(({ incident, ref }) => incident ? ref.id : []));
+  const telling = all.filter(({ reason, ref }) =>
+    reason.code !== MachineReason.MachineNotReady.code || !failed.has(ref.id)
+  );
+  const groups = Map.groupBy(telling, ({ reason, general }) => `${reason.code} ${general}`);
   return [...groups.values()].flatMap((group) => {
     const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];
     const [first, listed] = [causes[0], causes.slice(0, MAX_REFS)];
