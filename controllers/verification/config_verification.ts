@@ -196,9 +196,10 @@ async function findNodes(
     : [];
   const ready = (statuses: typeof controlPlanes, count: number) =>
     statuses.filter(({ metadata, spec }) => spec.ready && metadata.id !== id).slice(0, count);
-  const sources = current?.spec.probes.some(({ kind }) => kind === "connect")
-    ? [...ready(controlPlanes, isControlPlane ? MAX_SOURCES : 1), ...ready(workers, 1)]
-    : [];
+  const sources =
+    current?.spec.probes.some(({ kind }) => kind === "connect" || kind === "container")
+      ? [...ready(controlPlanes, isControlPlane ? MAX_SOURCES : 1), ...ready(workers, 1)]
+      : [];
   const peers: ProbeNode[] = [];
   for (const { metadata } of sources) {
     const machine = await reader.find(Machine, metadata.id);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Lists and runs the probes of a machine. They download no image.
+ * Lists and runs the probes of a machine. They download no image but the sandbox image.
  *
  * @module
  */
@@ -201,15 +201,11 @@ async function runPod(
   { talos, kubernetes }: ProbePorts,
   source: ProbeNode,
   probes: readonly Probe[],
-  { node, cluster, mark, isOverdue, signal }: ProbeSubject,
+  { node, peers, cluster, mark, isOverdue, signal }: ProbeSubject,
 ): Promise<Map<Probe, Outcome>> {
   const run = async (): Promise<readonly ContainerResult[] | string> => {
     if (cluster === undefined || source.name === "") return "the machine has no node";
-    const images = await listImages(talos, source, signal);
-    const sandbox = images.find((image) => SANDBOX_IMAGE.test(image))?.replace(
-      /(:[^:/]*)@.*/,
-      "$1",
-    );
+    const sandbox = await findSandboxImage(talos, [source, ...peers], signal);
     if (sandbox === undefined) return "the container runtime lists no sandbox image";
     const host = source === node
       ? ""
@@ -244,6 +240,19 @@ async function runPod(
     const cause = source === node ? message : `${message} (from ${source.name})`;
     return [probe, { result: isFinal ? failure : Result.PENDING, message: describe(probe, cause) }];
   }));
+}
+
+/** A node that has run no pod yet pulls the sandbox image for the first one, so a peer names it. */
+async function findSandboxImage(
+  talos: ProbeCalls,
+  nodes: readonly ProbeNode[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (const node of nodes) {
+    const image = (await listImages(talos, node, signal)).find((each) => SANDBOX_IMAGE.test(each));
+    if (image !== undefined) return image.replace(/(:[^:/]*)@.*/, "$1");
+  }
+  return undefined;
 }
 
 function podName(node: ProbeNode, source: ProbeNode): string {

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { Probe_Result as Result, ProbeSchema } from "../../proto/gen/batuta/verification_pb.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
-import { listProbes, type ProbePorts } from "./probes.ts";
+import { listProbes, type ProbeNode, type ProbePorts, runProbes } from "./probes.ts";
 
 const KUBELET = "ghcr.io/siderolabs/kubelet";
 const MAIN =
@@ -39,4 +42,37 @@ Deno.test("listProbes() tests a mirror from which the machine has pulled nothing
     ]);
   }
   deepStrictEqual(await pullTargets(MAIN, []), [KUBELET]);
+});
+
+Deno.test("runProbes() starts a container on a node that has run no pod yet", async () => {
+  const nodeOf = (name: string): ProbeNode => ({
+    name,
+    target: { machineId: name, address: "fdae::2", boot: "first" },
+    isControlPlane: name !== "worker",
+  });
+  const pods: unknown[] = [];
+  const ports = {
+    talos: {
+      listPodImages: ({ machineId }: ProbeNode["target"]) =>
+        Promise.resolve(machineId === "worker" ? [] : ["registry.k8s.io/pause:3.10@sha256:1"]),
+    },
+    kubernetes: {
+      runProbePod: (_: unknown, { node, containers }: { node: string; containers: unknown }) => {
+        pods.push([node, containers]);
+        return Promise.resolve([{ kind: "passed" }]);
+      },
+      deleteProbePod: () => Promise.resolve(),
+    },
+  };
+  const probe = create(ProbeSchema, { kind: "container" });
+  const outcomes = await runProbes(ports as unknown as ProbePorts, [probe], {
+    node: nodeOf("worker"),
+    peers: [nodeOf("control-plane")],
+    cluster: {} as KubernetesTarget,
+    mark: "1",
+    isOverdue: false,
+    signal: new AbortController().signal,
+  });
+  deepStrictEqual(pods, [["worker", [{ image: "registry.k8s.io/pause:3.10" }]]]);
+  deepStrictEqual(outcomes.get(probe)?.result, Result.PASSED);
 });
