@@ -113,6 +113,7 @@ Deno.test("released spellings mean what they meant", () => {
     "cluster status -- --wait": { wait: undefined, args: "--wait" },
     "cluster upgrade --wait 1h a": { wait: true, timeout: "1h", args: "a" },
     "cluster upgrade a --wait 0s": { wait: false, args: "a" },
+    "template sync --timeout 1m -f t": { wait: undefined, timeout: "1m" },
     "template status -f t": { wait: true, timeout: "5m" },
     "template status --wait 1m -f t": { wait: true, timeout: "1m", file: "t" },
     "fleet status --wait 2026": { wait: true, timeout: "none", args: "2026" },

@@ -30,16 +30,22 @@ export function timeoutOption(fallback: string) {
  * A command with all three options.
  *
  * @param wait `true` if it waits by default. Otherwise `--timeout` implies `--wait`.
+ * @param waitsForSteps It also waits without `--wait`, so `--timeout` alone limits only that.
  */
 export function waitingCommand<Default extends true | undefined>(
   name: string,
   description: string,
-  { wait, until, timeout }: { wait: Default; until: string; timeout: string },
+  { wait, until, timeout, waitsForSteps }: {
+    wait: Default;
+    until: string;
+    timeout: string;
+    waitsForSteps?: true;
+  },
 ): Command<[], ConnectOptions & { wait: boolean | Default; timeout: string }> {
   const command = serverCommand(name, description);
   command.addOption(new Option("--wait", `wait until ${until}`).default(wait));
   command.option("--no-wait", "return without waiting");
-  command.addOption(timeoutOption(timeout).implies({ wait: true }));
+  command.addOption(timeoutOption(timeout).implies(waitsForSteps ? {} : { wait: true }));
   // Commander cannot infer a type from a generic default.
   return command as ReturnType<typeof waitingCommand<Default>>;
 }

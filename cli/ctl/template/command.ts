@@ -47,7 +47,12 @@ function syncCommands(): CommandUnknownOpts[] {
     waitingCommand(
       "sync",
       "create or update clusters so that they match their templates; by default it waits only for deletions",
-      { wait: undefined, until: "the changes are rolled out", timeout: DELETION_TIMEOUT },
+      {
+        wait: undefined,
+        until: "the changes are rolled out",
+        timeout: DELETION_TIMEOUT,
+        waitsForSteps: true,
+      },
     ).addOption(filesOption()).addOption(allowedDirOption())
       .addOption(pruneOption())
       .addOption(allowWipeOption()).addOption(yesOption())
