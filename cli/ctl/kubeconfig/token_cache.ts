@@ -26,7 +26,19 @@ const MIN_LEFT_MS = 5 * 60_000;
 
 /** Caches a token for the next calls of `kubectl`. */
 export async function cacheToken(holder: TokenOwner, token: string): Promise<void> {
-  replacePrivateFile(await cachePath(holder), `${loginMark(holder)} ${token}`);
+  const entry = `${loginMark(holder)} ${token} ${await bearerMark()}`;
+  replacePrivateFile(await cachePath(holder), entry.trimEnd());
+}
+
+async function hashOf(text: string): Promise<string> {
+  const bytes = new TextEncoder().encode(text);
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes)).toHex();
+}
+
+/** Identifies `BATUTA_TOKEN`, if set. A token has the permissions of the one it came from, and ends with it. */
+async function bearerMark(): Promise<string> {
+  const bearer = Deno.env.get("BATUTA_TOKEN")?.trim();
+  return bearer ? await hashOf(bearer) : "";
 }
 
 /** Identifies the current login. A token from an earlier login was revoked with that login's key. */
@@ -35,18 +47,18 @@ function loginMark(holder: TokenOwner): string {
 }
 
 async function cachePath(holder: TokenOwner): Promise<string> {
-  const owner = new TextEncoder().encode(`${serverOf(holder)} ${holder.user}`);
-  const name = new Uint8Array(await crypto.subtle.digest("SHA-256", owner)).toHex();
-  return inKubeHome("cache", "batuta", name);
+  return inKubeHome("cache", "batuta", await hashOf(`${serverOf(holder)} ${holder.user}`));
 }
 
 function expiryOf(token: string): number {
   return JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString()).exp * 1_000;
 }
 
-async function findCachedToken(holder: TokenOwner): Promise<string | undefined> {
+/** The cached token, unless it ends soon or its credential was replaced. */
+export async function findCachedToken(holder: TokenOwner): Promise<string | undefined> {
   try {
-    const [mark, token = ""] = Deno.readTextFileSync(await cachePath(holder)).split(" ");
+    const [mark, token = "", bearer] = Deno.readTextFileSync(await cachePath(holder)).split(" ");
+    if (bearer !== undefined && !["", bearer].includes(await bearerMark())) return undefined;
     return mark === loginMark(holder) && expiryOf(token) - Date.now() > MIN_LEFT_MS
       ? token
       : undefined;
