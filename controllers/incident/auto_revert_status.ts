@@ -29,7 +29,7 @@ import { planAutoRevert, type RevertAction } from "./auto_revert_plan.ts";
 /** The external dependencies of this controller. */
 export interface RevertPorts {
   readonly clock: Pick<Clock, "nowMs">;
-  readonly changes: Pick<ChangePort, "apply">;
+  readonly changes: Pick<ChangePort, "plan" | "apply">;
   readonly history: HistoryPort;
 }
 
@@ -118,10 +118,13 @@ async function revert(
   };
   const verb = first.before === undefined ? "delete" : stored === undefined ? "create" : "update";
   const change = changeMessageOf({ verb, resource: { metadata, protoSpec, yamlSpec: "" } });
+  const actor = { account: "server", purpose: "automatic revert", signal } as const;
+  // Without `risks.requireAcknowledgement` a risk is only a warning, which nobody would read here.
+  const { preview } = await changes.plan([change], actor);
+  const risk = preview?.risks.find(({ isExisting }) => !isExisting);
+  if (risk !== undefined) return `the revert has a risk: ${risk.message}`;
   const { plan, failure } = await changes.apply([change], {
-    account: "server",
-    purpose: "automatic revert",
-    signal,
+    ...actor,
     // A deletion has no version check.
     precondition: () => {
       if (listOwn()[0]?.number === last.number) return;

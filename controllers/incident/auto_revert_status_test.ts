@@ -4,13 +4,14 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { fakeResource, type SpecInit, startHarness } from "../../cosi/testing.ts";
-import { ApplyChangesReplySchema } from "../../proto/gen/batuta/change_set_pb.ts";
+import { ApplyChangesReplySchema, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { type PastChange, PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
 import {
   AutoRevert_State as State,
   HealthGateFailureSpec_Evidence as Evidence,
 } from "../../proto/gen/batuta/incident_pb.ts";
 import { Operation } from "../../proto/gen/batuta/preview_pb.ts";
+import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -81,6 +82,7 @@ Deno.test("a doubtful or git-managed change is left to an operator", () => {
 async function run(
   options: { actor?: string; data?: string; own?: Record<string, string>; refusal?: string } & {
     isReplyLost?: boolean;
+    risks?: { message: string; verdict: RiskVerdict; isExisting?: boolean }[];
   },
 ) {
   const { actor = "ann@example.org", data = "bad", own = labels, refusal } = options;
@@ -95,6 +97,8 @@ async function run(
     clock: { nowMs: () => nowMs },
     history: { list: () => history },
     changes: {
+      plan: () =>
+        Promise.resolve(create(ChangePlanSchema, { preview: { risks: options.risks ?? [] } })),
       apply: async (changes, { precondition }) => {
         if (refusal) return create(ApplyChangesReplySchema, { failure: { text: refusal } });
         precondition?.();
@@ -133,5 +137,14 @@ Deno.test("a revert overrides no later edit, risk or permission, and is never re
   deepStrictEqual(await run({ own: { [LABEL_MACHINE]: "w1" } }), [
     "the patch does not belong to the cluster",
     [],
+  ]);
+});
+
+Deno.test("a revert takes no risk, also on a server that only warns of risks", async () => {
+  const risk = { message: "the disks lose their key", verdict: RiskVerdict.WARNING };
+  deepStrictEqual(await run({ risks: [risk] }), [`the revert has a risk: ${risk.message}`, []]);
+  deepStrictEqual(await run({ risks: [{ ...risk, isExisting: true }] }), [
+    "REVERTED",
+    [Operation.DELETE],
   ]);
 });
