@@ -7,13 +7,12 @@
  * @module
  */
 
-import { instantMs } from "../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { type AccountKind, identityOf } from "../../resources/auth/names.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { findRole, lowerRole, type Role } from "../../resources/auth/roles.ts";
-import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
+import { hasLostRule, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { expiryOf, type StoredKey } from "../accounts/keys.ts";
 import { type Account, findAccount } from "../accounts/users.ts";
@@ -48,7 +47,7 @@ function holderOf(state: StateView, keyId: string, nowMs: number): Principal {
   const key = peekResource(state, PublicKey, keyId);
   if (key?.metadata.phase !== "running") throw notAuthenticated("the key was revoked");
   const { bearer } = key.spec;
-  if (bearer?.rule && !hasRule(state, key, bearer.rule)) {
+  if (hasLostRule(key, (name) => peekResource(state, TokenExchangeRule, name))) {
     throw notAuthenticated("the TokenExchangeRule that issued the token was deleted");
   }
   if (!key.spec.confirmed) throw notAuthenticated("the key was not confirmed on the sign-in page");
@@ -72,12 +71,6 @@ function holderOf(state: StateView, keyId: string, nowMs: number): Principal {
     role: clusters.length > 0 ? "None" : role,
     bearer: { clusters, accountRole: account.role },
   };
-}
-
-/** A later rule with the same name does not revive the tokens of a deleted one. */
-function hasRule(state: StateView, { metadata }: StoredKey, name: string): boolean {
-  const rule = peekResource(state, TokenExchangeRule, name)?.metadata;
-  return rule?.phase === "running" && instantMs(rule.created) <= instantMs(metadata.created);
 }
 
 /** The principal of the bearer token with this ID. Throws `unauthenticated`. */

@@ -11,7 +11,11 @@ import {
   TokenService,
 } from "../../proto/gen/batuta/token_pb.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
-import { lifetimeMsOf } from "../../resources/auth/token_exchange_rule.ts";
+import {
+  hasLostRule,
+  lifetimeMsOf,
+  TokenExchangeRule,
+} from "../../resources/auth/token_exchange_rule.ts";
 import { checkTokenScope } from "../../resources/auth/token_scope.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
@@ -99,6 +103,7 @@ export function createBearerTokenService(context: Context, maxLifetimeMs: number
       const own = account === "" ? {} : { [LABEL_USER_ID]: getAccount(state, account).userId };
       const tokens = listResources(state, PublicKey, own)
         .filter(({ metadata, spec }) => spec.bearer && metadata.phase === "running")
+        .filter((key) => !hasLostRule(key, (name) => peekResource(state, TokenExchangeRule, name)))
         .map((key) => describeToken(state, key, clock.nowMs()))
         .sort((a, b) =>
           a.account.localeCompare(b.account) ||

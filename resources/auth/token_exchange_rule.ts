@@ -2,7 +2,7 @@
 
 /** The TokenExchangeRule resource, which lets CI jobs trade an OIDC ID token for a bearer token. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource, instantMs, type Resource } from "../../cosi/resource.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import {
   type TokenExchangeRuleSpec,
@@ -10,6 +10,7 @@ import {
 } from "../../proto/gen/batuta/token_pb.ts";
 import { writableFor } from "../access.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
+import type { PublicKey } from "./public_key.ts";
 
 /** Lets the CI jobs whose OIDC ID token has certain claims act as a service account. */
 export const TokenExchangeRule = defineResource({
@@ -35,4 +36,14 @@ export function lifetimeMsOf({ ttl }: TokenExchangeRuleSpec): number {
 /** An issuer in the form in which it is compared. */
 export function normalIssuer(issuer: string): string {
   return issuer.trim().replace(/\/$/, "");
+}
+
+/** Whether the rule that issued a token was deleted. A later rule of that name does not revive it. */
+export function hasLostRule(
+  { metadata, spec: { bearer } }: Resource<typeof PublicKey>,
+  findRule: (name: string) => Resource<typeof TokenExchangeRule> | undefined,
+): boolean {
+  if (!bearer?.rule) return false;
+  const rule = findRule(bearer.rule)?.metadata;
+  return rule?.phase !== "running" || instantMs(rule.created) > instantMs(metadata.created);
 }

@@ -55,6 +55,7 @@ Deno.test("a GitHub job gets a limited token, which ends with its rule", async (
   await rejects(state.list(Cluster), /TokenExchangeRule .* was deleted/);
   await putRule(claims);
   strictEqual(await outcomeOf(state.list(Cluster)), "unauthenticated");
+  deepStrictEqual((await server.tokens.list({})).tokens, []);
   await destroyAccount(server.state, "ci");
   await createAccount(server.state, { identity: "ci", role: "Admin" });
   await rejects(exchange(GITHUB_CLAIMS), /no TokenExchangeRule accepts it/);

@@ -23,7 +23,7 @@ import {
 } from "../../cosi/typed.ts";
 import { Identity } from "../../resources/auth/identity.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
-import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
+import { hasLostRule, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { User } from "../../resources/auth/user.ts";
 import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
@@ -117,7 +117,13 @@ export async function findAccessChanges(
       replaced.find(JoinToken, metadata.id)?.spec.revoked
     ),
   ].filter(({ spec }) => !spec.revoked);
-  const [keys, tokens] = [deleted(PublicKey), deleted(KubernetesToken)];
+  const withoutRule = doubt !== undefined
+    ? []
+    : backup.list(PublicKey).filter((key) =>
+      replaced.find(PublicKey, key.metadata.id) !== undefined &&
+      hasLostRule(key, (name) => replaced.find(TokenExchangeRule, name))
+    );
+  const [keys, tokens] = [[...deleted(PublicKey), ...withoutRule], deleted(KubernetesToken)];
   const hashed = (
     kind: "joinToken" | "key" | "kubernetesToken",
     resources: readonly { readonly metadata: Metadata }[],

@@ -1,20 +1,28 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
+import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
+import { authenticateBearer } from "../../access/permissions/principal.ts";
+import { createAccount, getAccount } from "../../access/accounts/users.ts";
+import { revokeKey } from "../../access/accounts/keys.ts";
+import { storeToken } from "../../access/tokens/store.ts";
+import { writtenMs } from "../../cosi/resource.ts";
+import { createState, openState, type StateCore } from "../../cosi/state/core.ts";
 import { backUp } from "../../cosi/store/backup/back_up.ts";
 import { readStateCopy } from "../../cosi/store/backup/read_copy.ts";
 import { readRestoreNotes, restore } from "../../cosi/store/backup/restore.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { poll } from "../../cosi/testing_until.ts";
 import { listResources, putResource, removeResource } from "../../cosi/typed.ts";
 import { Identity } from "../../resources/auth/identity.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
+import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { User } from "../../resources/auth/user.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
 import { Config as ServerIdentity } from "../../resources/link/config.ts";
-import { applyRevocations, findAccessChanges } from "./revocations.ts";
+import { applyRevocations, findAccessChanges, type StateReader } from "./revocations.ts";
 
 const keys = { current: new Uint8Array(32).fill(7) };
 
@@ -112,4 +120,35 @@ Deno.test("a restore over a destroyed state says that revocations are unknown", 
   );
   deepStrictEqual([validKeys.length, machines], [3, []]);
   match(warnings.join(), /cannot be compared with the backup .*revoke again/);
+});
+
+Deno.test("a restore revives no bearer token that was revoked, or whose rule was deleted", async () => {
+  const nowMs = Date.now();
+  const state = createState({ store: openMemoryStore() }, []);
+  await createAccount(state, { identity: "ci", role: "Operator" });
+  const ids = new Map<string, string>();
+  for (const name of ["kept", "revoked", "kept-rule", "deleted-rule"]) {
+    const rule = name.endsWith("rule") ? name : "";
+    if (rule) await putResource(state, TokenExchangeRule, { id: rule, spec: {} });
+    const order = { role: "", clusters: [], lifetimeMs: 3_600_000, description: "", rule };
+    const { info } = await storeToken(state, { ...order, account: getAccount(state, "ci") }, nowMs);
+    ids.set(name, info.id);
+  }
+  const copy = () => state.kinds().flatMap((kind) => state.snapshot(kind));
+  const readerOf = (resources: ReturnType<typeof copy>): StateReader => (visit) =>
+    Promise.resolve(void resources.forEach(visit));
+  const backup = copy();
+  await revokeKey(state, ids.get("revoked") ?? "");
+  await removeResource(state, TokenExchangeRule, "deleted-rule");
+  await poll(() => ok(Date.now() > Math.max(...backup.map(({ metadata }) => writtenMs(metadata)))));
+  await createAccount(state, { identity: "later", role: "Reader" });
+  const { revocations } = await findAccessChanges(readerOf(backup), readerOf(copy()));
+  const restored = createState({ store: openMemoryStore() }, backup);
+  await applyRevocations(restored, revocations);
+  for (const [name, id] of ids) {
+    const use = () => authenticateBearer(restored, id, nowMs);
+    if (name.startsWith("kept")) strictEqual(use().keyId, id);
+    else throws(use, /unknown/, name);
+  }
+  await Promise.all([state.close(), restored.close()]);
 });

@@ -2,7 +2,11 @@
 // @tier full
 
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { createAccount } from "../../access/accounts/users.ts";
 import { GITHUB_CLAIMS, GITLAB_CLAIMS, startIssuer } from "../../access/tokens/testing_issuer.ts";
+import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
+import { createClient } from "../../rpc/client.ts";
+import { connectJson } from "../support/json_api.ts";
 import { batutaCommand } from "../support/program.ts";
 import { startSecured } from "../support/secured_server.ts";
 
@@ -72,4 +76,21 @@ spec:
   const table = await ctl(admin, "token list ci");
   match(table, /valid .* repo:acme\/infra:ref:refs\/heads\/main/);
   doesNotMatch(table, new RegExp(`batuta_sa_|${made.id}`));
+});
+
+Deno.test("an Admin's token gets no sign-in link, cluster export or recovery key", async () => {
+  await using server = await startSecured();
+  await createAccount(server.state, { identity: "root", role: "Admin" });
+  const { channel } = await server.as("ann@example.com", "Admin");
+  const { token } = await createClient(TokenService, channel).create({ account: "root" });
+  const api = connectJson(server.endpoint, { authorization: `Bearer ${token}` });
+  await api.expect(200, "POST /rpc/batuta.TokenService/List");
+  const requests = {
+    "SignInService/CreateLink": { identity: "ann@example.com" },
+    "ClusterExportService/Export": { cluster: "a" },
+    "DiskEncryptionService/GetRecoveryKey": { cluster: "a" },
+  };
+  for (const [method, body] of Object.entries(requests)) {
+    await api.refuses(403, /with a bearer token/, `POST /rpc/batuta.${method}`, body);
+  }
 });
