@@ -21,6 +21,7 @@ import { ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { clusterOfRisk, RiskAcknowledgement, unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { errorCodeOfStatus } from "../../rpc/grpc/status.ts";
+import { refuseUnlock } from "./cluster_lock.ts";
 import { decodeJson, invalid } from "./decode.ts";
 import { apiError } from "./errors.ts";
 import { type ApiRequest, call, type Reply, type Route } from "./route.ts";
@@ -112,12 +113,13 @@ export const CHANGES_ROUTE: Route = {
   query: WRITE_QUERY,
   hasBody: true,
   async run(request) {
-    const plan = await applyChanges(request, () => {
+    const changes = await refuseUnlock(request, () => {
       const { changes } = decodeJson(PlanRequestSchema, request.body());
       if (changes.length === 0) throw invalid('"changes" is empty');
       for (const { ref } of changes) if (ref) ref.type = findType(ref.type)?.type ?? ref.type;
       return changes;
     });
+    const plan = await applyChanges(request, () => changes);
     return { json: request.encoder.message(ChangePlanSchema, plan) };
   },
   describe: (schemas) => [{

@@ -23,8 +23,16 @@ import { annotationsBefore } from "../../resources/system/revert.ts";
 import { decodeMessage } from "../../rpc/grpc/service.ts";
 import { applyChange, deletionOf, resultSchema, WRITE_QUERY, writeOf } from "./changes.ts";
 import { decodeJson, invalid } from "./decode.ts";
-import { getResource, refIn } from "./resource_routes.ts";
-import { type ApiRequest, call, firstOf, type Reply, type Route, stream } from "./route.ts";
+import { refIn } from "./resource_routes.ts";
+import {
+  type ApiRequest,
+  call,
+  firstOf,
+  getResource,
+  type Reply,
+  type Route,
+  stream,
+} from "./route.ts";
 import { getType } from "./types_by_name.ts";
 
 const TAG = "operations";

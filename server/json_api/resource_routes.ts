@@ -5,11 +5,7 @@
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
 import { decodeEvents } from "../../cosi/remote/event_wire.ts";
-import {
-  writeGetRequest,
-  writeListRequest,
-  writeWatchRequest,
-} from "../../cosi/remote/request_wire.ts";
+import { writeListRequest, writeWatchRequest } from "../../cosi/remote/request_wire.ts";
 import { type Ref, refOf, type ResourceType } from "../../cosi/resource.ts";
 import { compareCodePoints } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
@@ -19,6 +15,7 @@ import type { Selection } from "../../cosi/state/state.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import { MetadataSchema, State } from "../../proto/gen/cosi/resource_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { isRemovable } from "../api/removals.ts";
 import {
   applyChange,
@@ -29,11 +26,12 @@ import {
   WRITE_QUERY,
   writeOf,
 } from "./changes.ts";
+import { refuseUnlock } from "./cluster_lock.ts";
 import { invalid, isObject, readObject, readVersion } from "./decode.ts";
 import { DEFAULT_LIMIT } from "./query.ts";
 import {
   type ApiRequest,
-  firstOf,
+  getResource,
   type Operation,
   pathOf,
   type Reply,
@@ -50,12 +48,6 @@ const PATCH_ATTEMPTS = 5;
 /** The resource that the parameters `type` and `id` of a path name. */
 export function refIn(request: ApiRequest): Ref {
   return refOf(getType(request.param("type"), "notFound"), request.param("id"));
-}
-
-/** Reads a resource as the client. */
-export async function getResource(request: ApiRequest, ref: Ref): Promise<RawResource> {
-  const replies = request.open(pathOf(State.method.get), () => writeGetRequest(ref));
-  return RawResource.fromMessage(await firstOf(replies));
 }
 
 function selectionIn({ query: { selector } }: ApiRequest): Selection {
@@ -147,6 +139,14 @@ function changeOf(ref: Ref, body: JsonObject): Change {
     metadata: { ...ref, labels, annotations, version: version ?? 0 },
     spec: body.spec,
   });
+}
+
+async function put(request: ApiRequest): Promise<Reply> {
+  const change = () => changeOf(refIn(request), request.body());
+  if (findType(request.param("type"))?.type === Cluster.type) {
+    await refuseUnlock(request, () => [change()]);
+  }
+  return await applyChange(request, change);
 }
 
 /** Applies a JSON merge patch (RFC 7396). */
@@ -266,7 +266,7 @@ export const RESOURCE_ROUTES: readonly Route[] = [
       path: ONE,
       query: WRITE_QUERY,
       hasBody: true,
-      run: (request) => applyChange(request, () => changeOf(refIn(request), request.body())),
+      run: put,
     },
     ["apply", "Creates one TYPE, or replaces its spec, labels and annotations"],
     READABLE_TYPES.filter(isWritable),

@@ -11,6 +11,10 @@ import type {
   MessageShape,
 } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
+import { writeGetRequest } from "../../cosi/remote/request_wire.ts";
+import type { Ref } from "../../cosi/resource.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { decodeMessage, encodeMessage } from "../../rpc/grpc/service.ts";
 import type { JsonEncoder } from "./encode.ts";
 import type { Query } from "./query.ts";
@@ -81,6 +85,12 @@ export function pathOf({ parent, name }: DescMethod): string {
 export async function firstOf<T>(items: AsyncIterable<T>): Promise<T> {
   for await (const item of items) return item;
   throw new CodedError("internal", "The call ended without a reply");
+}
+
+/** Reads a resource as the client. */
+export async function getResource(request: ApiRequest, ref: Ref): Promise<RawResource> {
+  const replies = request.open(pathOf(State.method.get), () => writeGetRequest(ref));
+  return RawResource.fromMessage(await firstOf(replies));
 }
 
 type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O };

@@ -7,7 +7,9 @@ import { zstdCompressSync } from "node:zlib";
 import type { Resources, Result, Schemas, WatchEvent } from "../../client/client.js";
 import { poll } from "../../cosi/testing_until.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { connectJson } from "../support/json_api.ts";
 import { startSecured } from "../support/secured_server.ts";
@@ -172,6 +174,28 @@ Deno.test("the JSON API", async (test) => {
       }],
     });
     deepEqual(resources.map(({ outcome }) => outcome), ["created", "deleted"]);
+  });
+
+  await test.step("a write without a version does not unlock a cluster by omission", async () => {
+    const [id, path] = ["locked", "/resources/clusters/locked"];
+    const annotations = { [ANNOTATION_CLUSTER_LOCKED]: "" };
+    const spec = { talosVersion: "1.12.11", kubernetesVersion: "1.34.1" };
+    const lock = () => putResource(state, Cluster, { id, annotations, spec });
+    const isLocked = () =>
+      ANNOTATION_CLUSTER_LOCKED in (peekResource(state, Cluster, id)?.metadata.annotations ?? {});
+    await lock();
+    await api.refuses(409, /would unlock cluster "locked"/, `PUT ${path}`, { spec });
+    const changes = [{ resource: { metadata: { type: "clusters", id }, spec } }];
+    await api.refuses(409, /would unlock cluster "locked"/, "POST /changes", { changes });
+    await api.expect(200, `PUT ${path}`, { metadata: { annotations }, spec });
+    equal(isLocked(), true);
+    const { version } = (await api.expect<Resources["clusters"]>(200, `GET ${path}`)).metadata;
+    await api.expect(200, `PUT ${path}`, { metadata: { version }, spec });
+    equal(isLocked(), false);
+    await lock();
+    const removal = { metadata: { annotations: { [ANNOTATION_CLUSTER_LOCKED]: null } } };
+    await api.expect(200, `PATCH ${path}`, removal);
+    equal(isLocked(), false);
   });
 
   await test.step("serves no page of another site, also after DNS rebinding", async () => {
