@@ -58,7 +58,7 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       match(text, /^Action required: kubelet keeps exiting after .*\(config patch "500-pods"\)$/m);
       match(text, /Log: +kubelet: failed to parse kubelet flag: unknown flag: --max-podz$/m);
       doesNotMatch(text, /MachineNotReady/);
-    const change = String(patches[0]?.firstChange);
+      const change = String(patches[0]?.firstChange);
       match(text, new RegExp(`Revert: +batuta ctl revert ${change} `));
       await site.revert("600-unrelated");
       await within(DEADLINE_MS, "only the bad patch is left", () => !all.some(has("unrelated")));
