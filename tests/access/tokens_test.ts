@@ -4,7 +4,9 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { createAccount } from "../../access/accounts/users.ts";
 import { GITHUB_CLAIMS, GITLAB_CLAIMS, startIssuer } from "../../access/tokens/testing_issuer.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { createClient } from "../../rpc/client.ts";
 import { connectJson } from "../support/json_api.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -14,6 +16,7 @@ Deno.test("ctl creates, uses, exchanges and revokes bearer tokens", async () => 
   await using server = await startSecured();
   await using issuer = await startIssuer();
   const admin = { OMNI_SERVICE_ACCOUNT_KEY: (await server.as("root", "Admin")).serviceKey };
+  let errors = "";
   const ctl = async (env: Record<string, string>, line: string, input = "") => {
     const child = batutaCommand({
       args: ["ctl", ...line.split(" ")],
@@ -24,11 +27,14 @@ Deno.test("ctl creates, uses, exchanges and revokes bearer tokens", async () => 
     }).spawn();
     await new Blob([input]).stream().pipeTo(child.stdin);
     const { success, stdout, stderr } = await child.output();
-    return new TextDecoder().decode(success ? stdout : stderr);
+    errors = new TextDecoder().decode(stderr);
+    return success ? new TextDecoder().decode(stdout) : errors;
   };
   match(await ctl(admin, "serviceaccount create ci --role Operator --no-key"), /created/);
+  await putResource(server.state, Cluster, { id: "a", spec: {} });
   const made = JSON.parse(await ctl(admin, "token create ci -r Reader --cluster a,b -o json"));
   deepEqual([made.account, made.role, made.clusters], ["ci", "Reader", ["a", "b"]]);
+  equal(errors, 'batuta: the token is limited to cluster "b", which does not exist\n');
   const bearer = { ...admin, BATUTA_TOKEN: `${made.token}\r\n` };
   match(await ctl(bearer, "user list"), /has None with this token, which is limited to a, b/);
 

@@ -4,11 +4,13 @@
 
 import { isBearerToken, tokenIdOf } from "../../../access/signature/bearer.ts";
 import { sh } from "../../../base/shell.ts";
+import { findResource } from "../../../cosi/typed.ts";
 import {
   type IssuedToken,
   type TokenInfo,
   TokenService,
 } from "../../../proto/gen/batuta/token_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { showTime } from "../../../resources/auth/activity.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -68,7 +70,15 @@ export async function runCreate(account: string, options: CreateOptions): Promis
   const clusters = [...cluster];
   // An empty value, as from an unset variable, is refused instead of meaning "no limit".
   const request = { account, ttl, role: role === "" ? " " : role ?? "", clusters, description };
-  printIssued(await withTokens(options, (tokens) => tokens.create(request)), options);
+  await withState(options, async (state, channel) => {
+    const issued = await createClient(TokenService, channel).create(request);
+    printIssued(issued, options);
+    for (const name of issued.info?.clusters ?? []) {
+      // A token may be meant to create its cluster, so this is no error.
+      if (await findResource(state, Cluster, name)) continue;
+      console.error(`batuta: the token is limited to cluster "${name}", which does not exist`);
+    }
+  });
 }
 
 /** Prints one row for each token. */
