@@ -279,7 +279,11 @@ Deno.test({
     await t.step(
       "talosctl reproduces the export of a cluster that moved to another endpoint",
       async () => {
-        await runClusterEndpoint(NAME, " LocalHost:1 ", { ...connection, yes: true });
+        await runClusterEndpoint(NAME, " LocalHost:1 ", {
+          ...connection,
+          yes: true,
+          output: "text",
+        });
         await untilDetachable(site, "https://localhost:1");
         await exportTo(site, {});
         await checkFiles(site);

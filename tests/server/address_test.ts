@@ -73,7 +73,7 @@ async function detach(server: ServerProcess, machine: EmulatedMachine): Promise<
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   const options = { ...connectionOf(server), to: folder, detach: true, timeout: "4m" };
   await assert.rejects(runClusterExport(CLUSTER, options), /batuta ctl cluster endpoint one URL/);
-  await runClusterEndpoint(CLUSTER, machine.hardware.address, options);
+  await runClusterEndpoint(CLUSTER, machine.hardware.address, { ...options, output: "text" });
   await withState(
     options,
     (_, channel) =>
