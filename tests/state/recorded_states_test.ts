@@ -20,7 +20,8 @@ async function checkExtras(server: ServerProcess, extra: URL): Promise<void> {
   for (const topic of ["secret", "source", "notification"]) {
     const [, listed] = await ctl(server, topic, "list", "-o", "yaml");
     // The credentials of targets and sources have become secrets.
-    const earlier = listed.replace(/^- cluster: "?\w+:\/\/.*\n( .*\n)*/gm, "");
+    const earlier = listed.replace(/^- cluster: "?\w+:\/\/.*\n( .*\n)*/gm, "")
+      .replace(/^ {2}delaySeconds: .*\n/gm, ""); // Added since that release.
     if (topic === "secret") strictEqual(listed.match(/users: NotificationTargets/g)?.length, 3);
     strictEqual(settingsOf(earlier), settingsOf(await read(`${topic}-list.yaml`)));
   }

@@ -136,7 +136,8 @@ Deno.test("backUp() rejects an existing directory and a missing state", () =>
     await rejects(world.backUp("backup", OTHER_KEYS), { code: "failedPrecondition" });
     await world.backUp("backup");
     await rejects(world.backUp("backup"), { code: "alreadyExists" });
-    await rejects(world.backUp("no/such/folder"), { code: "failedPrecondition" });
+    await Deno.writeTextFile(`${world.directory}/file`, "");
+    await rejects(world.backUp("file/folder/first"), { code: "failedPrecondition" });
   }));
 
 Deno.test("restore() changes nothing when the backup or the key is wrong", () =>
