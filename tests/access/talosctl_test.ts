@@ -67,7 +67,7 @@ async function reads(fleet: Fleet): Promise<void> {
       ["get disks", "Disk"],
       ["get hostname", "HostnameStatus"],
       ["dmesg", "Linux version"],
-      ["logs kubelet", "Running"],
+      ["logs kubelet", "Kubelet version"],
     ]
   ) {
     const text = await talosctl.succeed(`${command} -n ${a},${b}`);
@@ -91,11 +91,11 @@ async function follows(fleet: Fleet): Promise<void> {
   const leaver = await programsOf(fleet, "Reader", "leaver");
   await using logs = leaver.talosctl.start(`logs -f kubelet -n ${node}`);
   await using watch = leaver.talosctl.start(`get svc --watch -n ${node}`);
-  await Promise.all([logs.until(/Running/), watch.until(/true/)]);
+  await Promise.all([logs.until(/Kubelet version/), watch.until(/true/)]);
   await (await programsOf(fleet, "Operator")).talosctl.succeed(
     `service kubelet restart -n ${node}`,
   );
-  await Promise.all([logs.until(/Finished/), watch.until(/false/)]);
+  await Promise.all([logs.until(/(Kubelet version[^]*){2}/), watch.until(/false/)]);
   await destroyAccount(fleet.server.state, "leaver@example.org");
   // The watch prints no error when it is cut off, because talosctl keeps retrying.
   match((await logs.ended).text, /Unauthenticated/);
