@@ -17,10 +17,15 @@ export function lookupError(
   if (isIP(host) !== 0 || host === "localhost" || staticNames(documents).includes(host)) return;
   const servers = nameserversOf(documents);
   // Without configured servers, those from DHCP answer.
-  if (servers.length > 0 && servers.every((server) => SILENT_ADDRESSES.test(server))) {
+  if (servers.length > 0 && servers.every(isDeadNameserver)) {
     return `lookup ${host} on 127.0.0.53:53: server misbehaving`;
   }
   return /\.invalid\.?$/.test(host) ? `lookup ${host} on 127.0.0.53:53: no such host` : undefined;
+}
+
+/** An emulated machine runs no resolver on its loopback addresses. */
+function isDeadNameserver(address: string): boolean {
+  return SILENT_ADDRESSES.test(address) || address.startsWith("127.");
 }
 
 function nameserversOf(documents: readonly ConfigDocument[]): string[] {
