@@ -28,7 +28,7 @@ jobs:
       - name: Install the tools and the current C libraries
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends rpm libc6 libgcc-s1 \
+          apt-get install -y --no-install-recommends rpm libc6 libgcc-s1 libsodium23 \
             libc6-arm64-cross libgcc-s1-arm64-cross
       - run: >
           npx --yes deno@2.9.6 task release --out dist/release --way compile

@@ -106,7 +106,7 @@ async function startInner(
   log: Logger,
 ): Promise<{ inner: InnerKind; port: number }> {
   const start = async (inner: InnerKind, what: string, reason?: string) => {
-    const { port = 0, receiveBufferBytes } = await client.ask(
+    const { port = 0, receiveBufferBytes, cipher } = await client.ask(
       { kind: "start", inner, options },
       (reply) => reply,
     );
@@ -114,6 +114,7 @@ async function startInner(
       address: options.address,
       // When absent, the socket has the system's default buffer size.
       ...(receiveBufferBytes === undefined ? {} : { receiveBufferBytes }),
+      ...(cipher === undefined ? {} : { cipher }),
       ...(reason === undefined ? {} : { reason }),
     });
     return { inner, port };

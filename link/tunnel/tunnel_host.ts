@@ -20,6 +20,7 @@ import type { IncomingTcp, TcpStream } from "../net/tcp_stream.ts";
 import type { AttachedStream } from "../grpc/packet_streams.ts";
 import { startTunDevice, type TunDevice } from "../device/tun_device.ts";
 import { bindServerUdp } from "../udp/udp_library.ts";
+import { preferNativeCipher } from "../wireguard/cipher.ts";
 import {
   errorMessage,
   type InnerKind,
@@ -95,6 +96,7 @@ export function createTunnelHost(post: Post): TunnelHost {
         device.failed.catch((error) => post({ kind: "failed", error: errorMessage(error) }, []));
         return {
           port: device.port,
+          ...(request.inner === "kernel" ? {} : { cipher: preferNativeCipher() }),
           ...(device.receiveBufferBytes === undefined
             ? {}
             : { receiveBufferBytes: device.receiveBufferBytes }),

@@ -11,6 +11,7 @@
 import { CodedError, codeOf, type ErrorCode } from "../../base/errors.ts";
 import type { PortRange } from "../../base/port_range.ts";
 import type { PeerConfig, PeerStats } from "../peers.ts";
+import type { CipherBuild } from "../wireguard/cipher.ts";
 import type { StreamMessage } from "./message_ring.ts";
 
 /** The initial credit of a stream: the bytes that may be in transit in each direction. */
@@ -75,6 +76,8 @@ export interface Reply {
   readonly port?: number;
   /** The UDP receive buffer size of the started device; absent if it is the system's default. */
   readonly receiveBufferBytes?: number;
+  /** Absent if the kernel encrypts. */
+  readonly cipher?: CipherBuild;
   readonly stats?: Map<string, PeerStats>;
 }
 

@@ -1,82 +1,52 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Encrypts WireGuard messages with ChaCha20-Poly1305 from libsodium (WebAssembly).
+ * Encrypts WireGuard messages with libsodium: the host's if it loads, and otherwise the WebAssembly
+ * build. Neither checks the size of a buffer, so this module does.
  *
  * The runtime's cipher creates a stream object per message, which costs six times as much as
- * encrypting a short message. The library uses about 10 MB, so it loads with the first peer.
+ * encrypting a short message.
  *
  * @module
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { KEY_SIZE, TAG_SIZE, writeCounter } from "./primitives.ts";
+import { openNativeAead } from "./cipher_native.ts";
+import { loadWasmAead } from "./cipher_wasm.ts";
+import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE } from "./primitives.ts";
 
-/**
- * Arguments are addresses in the library's memory. A 64-bit length is two arguments: the low and
- * the high half.
- */
-interface Sodium {
-  readonly HEAPU8: Uint8Array;
-  _sodium_init(): number;
-  _malloc(bytes: number): number;
-  _crypto_aead_chacha20poly1305_ietf_encrypt(...args: number[]): number;
-  _crypto_aead_chacha20poly1305_ietf_decrypt(...args: number[]): number;
-}
-
-/** Offsets in the work area, which holds one message at a time. The additional data is a hash. */
-const KEY_AT = 0;
-const NONCE_AT = KEY_AT + KEY_SIZE;
-const ADDITIONAL_AT = NONCE_AT + 16;
-const TEXT_AT = ADDITIONAL_AT + KEY_SIZE;
-
-/** No datagram is longer. */
-const MAX_MESSAGE_BYTES = 65_536;
-
-/** Plaintext has its own area, because a reply may be encrypted while it is still being read. */
-const OPENED_AT = TEXT_AT + MAX_MESSAGE_BYTES + TAG_SIZE;
+/** The build of libsodium that a thread uses. */
+export type CipherBuild = "native" | "wasm";
 
 const EMPTY = new Uint8Array(0);
 
 let loading: Promise<void> | undefined;
-let sodium: Sodium | undefined;
-/** The address of the work area. Nothing else is allocated, so the library's memory never grows. */
-let base = 0;
-let work: Uint8Array = EMPTY;
+let aead: Aead | undefined;
 
-/** Loads the library, once per thread. It must be loaded before any encryption or decryption. */
+/** Makes this thread use the host's libsodium, if it loads. Call it while FFI is permitted. */
+export function preferNativeCipher(): CipherBuild {
+  const native = openNativeAead();
+  if (native === undefined) return "wasm";
+  aead = native;
+  loading = Promise.resolve();
+  return "native";
+}
+
+/** Loads the WebAssembly build unless this thread has a cipher. Await it before the first message. */
 export function loadCipher(): Promise<void> {
-  return loading ??= load();
+  return loading ??= loadWasmAead().then((loaded) => void (aead ??= loaded));
 }
 
-async function load(): Promise<void> {
-  const { default: instantiate } = await import("libsodium");
-  const library: Sodium = await instantiate({
-    getRandomValue: () => crypto.getRandomValues(new Uint32Array(1))[0],
-  });
-  const size = OPENED_AT + MAX_MESSAGE_BYTES;
-  if (library._sodium_init() < 0 || (base = library._malloc(size)) === 0) {
-    throw new CodedError("internal", "Cannot initialize libsodium for tunnel encryption");
-  }
-  work = library.HEAPU8.subarray(base, base + size).fill(0);
-  sodium = library;
-}
-
-/** Copies a message into the work area. The nonce is four zero bytes followed by the counter. */
-function prepare(key: Uint8Array, counter: number, text: Uint8Array, more: Uint8Array): Sodium {
-  if (sodium === undefined) {
+function aeadFor(key: Uint8Array, text: Uint8Array, additional: Uint8Array): Aead {
+  if (aead === undefined) {
     throw new CodedError("internal", "The WireGuard encryption library is not loaded");
   }
-  if (key.length !== KEY_SIZE || more.length > KEY_SIZE || text.length > MAX_MESSAGE_BYTES) {
+  if (key.length !== KEY_SIZE || additional.length > KEY_SIZE || text.length > MAX_MESSAGE_BYTES) {
     throw new RangeError(
       "Cannot encrypt or decrypt a WireGuard message: its key, hash or payload has an invalid length",
     );
   }
-  work.set(key, KEY_AT);
-  writeCounter(work, NONCE_AT + 4, counter);
-  if (more.length > 0) work.set(more, ADDITIONAL_AT);
-  work.set(text, TEXT_AT);
-  return sodium;
+  return aead;
 }
 
 /** Encrypts into `out` at `offset`: the ciphertext, then the tag. */
@@ -88,14 +58,13 @@ export function sealInto(
   plaintext: Uint8Array,
   additional: Uint8Array = EMPTY,
 ): void {
-  const text = base + TEXT_AT;
-  // deno-fmt-ignore
-  prepare(key, counter, plaintext, additional)._crypto_aead_chacha20poly1305_ietf_encrypt(
-    text, 0, text, plaintext.length, 0, base + ADDITIONAL_AT, additional.length, 0,
-    0, base + NONCE_AT, base + KEY_AT,
-  );
-  work.fill(0, KEY_AT, KEY_AT + KEY_SIZE);
-  out.set(work.subarray(TEXT_AT, TEXT_AT + plaintext.length + TAG_SIZE), offset);
+  const target = out.subarray(offset);
+  if (target.length < plaintext.length + TAG_SIZE) {
+    throw new RangeError(
+      `Cannot encrypt a WireGuard message of ${plaintext.length} bytes into ${target.length} bytes`,
+    );
+  }
+  aeadFor(key, plaintext, additional).seal(target, key, counter, plaintext, additional);
 }
 
 /**
@@ -108,14 +77,6 @@ export function open(
   sealed: Uint8Array,
   additional: Uint8Array = EMPTY,
 ): Uint8Array | undefined {
-  const length = sealed.length - TAG_SIZE;
-  if (length < 0 || sealed.length > MAX_MESSAGE_BYTES) return undefined;
-  const text = base + TEXT_AT;
-  // deno-fmt-ignore
-  const code = prepare(key, counter, sealed, additional)._crypto_aead_chacha20poly1305_ietf_decrypt(
-    base + OPENED_AT, 0, 0, text, sealed.length, 0, base + ADDITIONAL_AT, additional.length, 0,
-    base + NONCE_AT, base + KEY_AT,
-  );
-  work.fill(0, KEY_AT, KEY_AT + KEY_SIZE);
-  return code === 0 ? work.subarray(OPENED_AT, OPENED_AT + length) : undefined;
+  if (sealed.length < TAG_SIZE || sealed.length > MAX_MESSAGE_BYTES) return undefined;
+  return aeadFor(key, sealed, additional).open(key, counter, sealed, additional);
 }

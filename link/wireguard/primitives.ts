@@ -21,6 +21,27 @@ import { hkdf as deriveKey } from "@noble/hashes/hkdf.js";
 export const KEY_SIZE = 32;
 /** Size of an authentication tag and of a MAC. */
 export const TAG_SIZE = 16;
+/** No datagram is longer. */
+export const MAX_MESSAGE_BYTES = 65_536;
+
+/** ChaCha20-Poly1305 whose nonce is four zero bytes and a counter. The caller checks all sizes. */
+export interface Aead {
+  /** Writes the ciphertext and the tag to `out`. */
+  seal(
+    out: Uint8Array,
+    key: Uint8Array,
+    counter: number,
+    plaintext: Uint8Array,
+    additional: Uint8Array,
+  ): void;
+  /** Returns the plaintext, which the next `open` overwrites, or `undefined` for a wrong tag. */
+  open(
+    key: Uint8Array,
+    counter: number,
+    sealed: Uint8Array,
+    additional: Uint8Array,
+  ): Uint8Array | undefined;
+}
 
 // The DER prefixes of an X25519 private key (PKCS #8) and public key (SPKI). The runtime cannot
 // import raw keys in any other way.

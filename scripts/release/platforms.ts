@@ -51,8 +51,8 @@ export function readRuntime(architecture: Architecture): Promise<Uint8Array> {
 
 /** The Debian packages that the libraries come from. */
 export function libraryPackages(architecture: Architecture): string[] {
-  const suffix = architecture === NATIVE ? "" : `-${architecture}-cross`;
-  return [`libc6${suffix}`, `libgcc-s1${suffix}`];
+  if (architecture === NATIVE) return ["libc6", "libgcc-s1", "libsodium23"];
+  return [`libc6-${architecture}-cross`, `libgcc-s1-${architecture}-cross`];
 }
 
 /** Maps the paths of the libraries and their licenses in an image to the files on this machine. */
@@ -61,7 +61,9 @@ export function findLibraries(architecture: Architecture): Map<string, string> {
   const folder = architecture === NATIVE ? `/lib/${triple}` : `/usr/${triple}/lib`;
   const packages = libraryPackages(architecture);
   const files = new Map<string, string>([[loader, join(folder, basename(loader))]]);
-  for (const name of LIBRARIES) files.set(`lib/${triple}/${name}`, join(folder, name));
+  // Debian has no cross package of libsodium; without it, the tunnel uses the WebAssembly build.
+  const names = architecture === NATIVE ? [...LIBRARIES, "libsodium.so.23"] : LIBRARIES;
+  for (const name of names) files.set(`lib/${triple}/${name}`, join(folder, name));
   for (const name of packages) {
     files.set(`usr/share/doc/${name}/copyright`, `/usr/share/doc/${name}/copyright`);
   }
@@ -69,6 +71,6 @@ export function findLibraries(architecture: Architecture): Map<string, string> {
   if (missing === undefined) return files;
   throw new Error(
     `Cannot build the ${architecture} image: "${missing}" is missing. ` +
-      `Build on Debian or Ubuntu, with the packages ${packages.join(" and ")}`,
+      `Build on Debian or Ubuntu, with the packages ${packages.join(", ")}`,
   );
 }
