@@ -23,6 +23,7 @@ import {
   remoteIdentity,
 } from "./handshake.ts";
 import { HandshakeQueue } from "./handshake_queue.ts";
+import { pauseMsOf, sliceMsOf } from "./handshake_slices.ts";
 import { KnownHosts } from "./known_hosts.ts";
 import {
   COOKIE_REPLY,
@@ -39,22 +40,6 @@ import { Peer, type PeerHost } from "./peer.ts";
 import { Session } from "./session.ts";
 import { WakeQueue } from "./wake_queue.ts";
 
-/** The length of a time slice for processing queued initiations. */
-const SLICE_MS = 2;
-/**
- * The slice length while no data flows. The datagrams that arrive in that time fit the socket's
- * buffer.
- */
-const QUIET_SLICE_MS = 5;
-/**
- * Between slices, concurrent data traffic gets up to this many times the time that initiations
- * took.
- */
-const DATA_SHARE = 4;
-/** The same factor while the handshake queue is overloaded. */
-const OVERLOAD_DATA_SHARE = 19;
-/** The share of that time that each data message earns: three times its processing time. */
-const MESSAGE_MS = 0.1;
 /** After this long without data, no request is assumed to be waiting for its next packet. */
 const QUIET_MS = 200;
 
@@ -175,7 +160,7 @@ export class WireguardCore implements PeerHost {
   /** Processes up to `limit` queued initiations, for at most one time slice. */
   workOff(limit = Infinity): void {
     const startMs = this.nowMs();
-    const sliceMs = this.#dataMessages > 0 ? SLICE_MS : QUIET_SLICE_MS;
+    const sliceMs = sliceMsOf(this.#dataMessages);
     for (let i = 0; i < limit && this.nowMs() - startMs < sliceMs; i++) {
       const next = this.#queue.take(this.nowMs());
       if (next === undefined) break;
@@ -284,13 +269,13 @@ export class WireguardCore implements PeerHost {
     this.workOff();
     const nowMs = this.nowMs();
     this.#isWorking = this.#queue.length > 0;
-    const wantedMs = this.#dataMessages * MESSAGE_MS;
+    const dataMessages = this.#dataMessages;
     this.#dataMessages = 0;
     if (!this.#isWorking) return;
-    const share = this.#queue.isOverloaded(nowMs) ? OVERLOAD_DATA_SHARE : DATA_SHARE;
+    const pauseMs = pauseMsOf(dataMessages, nowMs - startMs, this.#queue.isOverloaded(nowMs));
     // Always use a timer: deferring to the next tick keeps the runtime from polling its sockets for
     // up to 61 ticks, and their buffers would overflow.
-    this.#pause.set(nowMs + Math.min(wantedMs, share * (nowMs - startMs)));
+    this.#pause.set(nowMs + pauseMs);
   }
 
   #receiveInitiation(message: Uint8Array, source: Source): boolean {
@@ -313,8 +298,7 @@ export class WireguardCore implements PeerHost {
     if (created === undefined) return false;
     peer.lastTimestamp = received.timestamp;
     peer.lastInitiationReceivedMs = nowMs;
-    this.#noteReceived(peer, message, source, nowMs);
-    this.#knownHosts.add(source.hostname);
+    this.#noteHandshake(peer, message, source, nowMs);
     const session = new Session(localIndex, false, nowMs, created.keys);
     this.#indices.set(localIndex, { peer, session });
     peer.adoptAsResponder(session, nowMs);
@@ -333,8 +317,7 @@ export class WireguardCore implements PeerHost {
       return;
     }
     const nowMs = this.nowMs();
-    this.#noteReceived(peer, message, source, nowMs);
-    this.#knownHosts.add(source.hostname);
+    this.#noteHandshake(peer, message, source, nowMs);
     const session = new Session(localIndex, true, nowMs, keys);
     this.#indices.set(localIndex, { peer, session });
     peer.adoptAsInitiator(session, nowMs);
@@ -374,6 +357,12 @@ export class WireguardCore implements PeerHost {
   #noteData(packet: Uint8Array, nowMs: number): void {
     this.#dataMessages++;
     if (!isBareAck(packet)) this.#lastDataMs = nowMs;
+  }
+
+  #noteHandshake(peer: Peer, message: Uint8Array, source: Source, nowMs: number): void {
+    this.#noteReceived(peer, message, source, nowMs);
+    this.#knownHosts.add(source.hostname);
+    this.#queue.dropFrom(source);
   }
 
   #noteReceived(peer: Peer, message: Uint8Array, source: Source, nowMs: number): void {

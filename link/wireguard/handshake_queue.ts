@@ -7,6 +7,10 @@
  * in time slices between packets. When the oldest entry has waited too long, the device is
  * overloaded: it then accepts only senders with a valid cookie, and serves them first.
  *
+ * A sender has one handshake at a time. Its newest initiation is therefore tried first, and the
+ * others are dropped once a handshake message from its endpoint proves authentic. Until then they
+ * stay, so that a forged source address displaces nothing.
+ *
  * @module
  */
 
@@ -23,8 +27,8 @@ const QUEUE_LIMIT = 8192;
  * cannot starve all others.
  */
 const SOURCE_LIMIT = QUEUE_LIMIT / 2;
-/** Initiators retry after 5 s, so answering an older initiation is useless. */
-const STALE_MS = 5000;
+/** Initiators retry after 5 s, and a response needs some of that time to reach them. */
+const STALE_MS = 4700;
 /**
  * The queueing delay that counts as overload. It is just below the 5 s retry interval, because a
  * machine that gets a cookie retries only after those 5 s: a mass reconnect is better served from
@@ -44,13 +48,28 @@ export interface WaitingInitiation {
   readonly receivedMs: number;
 }
 
+interface Entry extends WaitingInitiation {
+  readonly sender: Sender;
+  isTaken: boolean;
+  /** Whether a newer initiation of its sender was tried in its turn. That happens only once. */
+  hasYielded: boolean;
+}
+
+/** An endpoint with queued initiations. */
+interface Sender {
+  readonly key: string;
+  newest: Entry | undefined;
+  count: number;
+}
+
 /** The queue of initiations. "Proven" initiations carry a valid cookie. */
 export class HandshakeQueue {
-  readonly #unproven = new Fifo<WaitingInitiation>();
-  readonly #proven = new Fifo<WaitingInitiation>();
+  readonly #unproven = new Fifo<Entry>();
+  readonly #proven = new Fifo<Entry>();
   /** A slab suits the queued messages, because they all live for only a few seconds. */
   readonly #slab = new Slab();
   readonly #perSource = new Map<string, number>();
+  readonly #senders = new Map<string, Sender>();
   #isOverloaded = false;
   readonly #knownCookies = new TokenBucket(KNOWN_HOSTS);
   readonly #otherCookies = new TokenBucket(OTHER_HOSTS);
@@ -85,28 +104,66 @@ export class HandshakeQueue {
       if (count >= SOURCE_LIMIT) return false;
       this.#perSource.set(source.hostname, count + 1);
     }
-    queue.push({ message: this.#slab.copy(message, 0, message.length), source, receivedMs });
+    const key = keyOf(source);
+    const sender = this.#senders.get(key) ?? { key, newest: undefined, count: 0 };
+    this.#senders.set(key, sender);
+    sender.count++;
+    sender.newest = {
+      message: this.#slab.copy(message, 0, message.length),
+      source,
+      receivedMs,
+      sender,
+      isTaken: false,
+      hasYielded: false,
+    };
+    queue.push(sender.newest);
     return true;
   }
 
-  /** Removes and returns the next initiation, discarding stale ones. */
-  take(nowMs: number): WaitingInitiation | undefined {
-    while (this.length > 0) {
-      const next = this.#takeProven(nowMs) ?? takeFrom(this.#unproven, nowMs);
-      if (next !== undefined && nowMs - next.receivedMs < STALE_MS) return next;
-    }
-    return undefined;
+  /** Drops the queued initiations of an endpoint, after an authentic handshake message from it. */
+  dropFrom(source: Source): void {
+    this.#senders.delete(keyOf(source));
   }
 
-  #takeProven(nowMs: number): WaitingInitiation | undefined {
-    const next = takeFrom(this.#proven, nowMs);
-    if (next === undefined) return undefined;
-    const { hostname } = next.source;
+  /** Returns the next initiation whose sender may still wait for the response. */
+  take(nowMs: number): WaitingInitiation | undefined {
+    while (true) {
+      const queue = this.#proven.length > 0 ? this.#proven : this.#unproven;
+      const oldest = queue.first;
+      if (oldest === undefined) return undefined;
+      const { newest = oldest } = oldest.sender;
+      if (newest !== oldest && !oldest.hasYielded && this.#isAwaited(newest, nowMs)) {
+        oldest.hasYielded = newest.isTaken = true;
+        return newest;
+      }
+      // In an overload the newest goes first, because the sender of the oldest is about to retry.
+      const next = (nowMs - oldest.receivedMs > OVERLOAD_MS ? queue.pop() : queue.shift()) ??
+        oldest;
+      const isAwaited = this.#isAwaited(next, nowMs);
+      this.#release(next, queue === this.#proven);
+      if (isAwaited) return next;
+    }
+  }
+
+  #isAwaited({ isTaken, receivedMs, sender }: Entry, nowMs: number): boolean {
+    return !isTaken && nowMs - receivedMs < STALE_MS && this.#senders.get(sender.key) === sender;
+  }
+
+  #release(entry: Entry, isProven: boolean): void {
+    const { sender, source: { hostname } } = entry;
+    entry.isTaken = true;
+    if (--sender.count === 0 && this.#senders.get(sender.key) === sender) {
+      this.#senders.delete(sender.key);
+    }
+    if (!isProven) return;
     const count = (this.#perSource.get(hostname) ?? 1) - 1;
     if (count > 0) this.#perSource.set(hostname, count);
     else this.#perSource.delete(hostname);
-    return next;
   }
+}
+
+function keyOf({ hostname, port }: Source): string {
+  return `${hostname} ${port}`;
 }
 
 /** A token-bucket rate limiter. */
@@ -130,19 +187,6 @@ class TokenBucket {
     this.#tokens--;
     return true;
   }
-}
-
-/**
- * Takes the oldest entry, unless it has waited too long. In that case it takes the newest, whose
- * sender is still waiting, whereas the sender of the oldest is about to retry.
- */
-function takeFrom(
-  queue: Fifo<WaitingInitiation>,
-  nowMs: number,
-): WaitingInitiation | undefined {
-  const oldest = queue.first;
-  if (oldest === undefined) return undefined;
-  return nowMs - oldest.receivedMs > OVERLOAD_MS ? queue.pop() : queue.shift();
 }
 
 /** A queue whose `shift` does not move the rest each time. */

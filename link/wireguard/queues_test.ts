@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { COOKIE_REPLY, messageType, RESPONSE } from "./messages.ts";
-import { type Line, send, withLine } from "./testing.ts";
+import { type Line, markers, send, withLine } from "./testing.ts";
 
 Deno.test("WireguardCore requires a cookie when it is overloaded, and accepts a valid one", () =>
   withLine(async (line) => {
@@ -106,4 +106,53 @@ Deno.test("WireguardCore retries early only once after a restart, then at the no
     assert.equal(line.log.length, 2);
     await line.clock.pass(1000);
     assert.equal(line.log.length, 3);
+  }));
+
+Deno.test("WireguardCore answers only the newest of a sender's queued initiations", () =>
+  withLine(async (line) => {
+    const { clock, a, b, log } = line;
+    line.isHeld = true;
+    for (let i = 0; i < 3; i++) {
+      a.core.sendInitiation(a.peer);
+      await clock.pass(100);
+    }
+    line.forget();
+    b.core.workOff();
+    await clock.pass(10);
+    assert.deepEqual(log, ["b response", "a keepalive"]);
+    assert.equal(b.core.counters.refusedHandshakes, 0);
+  }));
+
+Deno.test("WireguardCore drops a queued initiation whose sender has answered ours", () =>
+  withLine(async (line) => {
+    const { clock, a, b, log } = line;
+    line.isHeld = true;
+    b.peer.endpoint = { hostname: "a", port: a.port };
+    send(a, b, 1);
+    send(b, a, 2);
+    await clock.pass(10);
+    a.core.workOff();
+    await clock.pass(10);
+    b.core.workOff();
+    assert.ok(!log.includes("b response"));
+    assert.deepEqual([markers(a), markers(b)], [[2], [1]]);
+  }));
+
+Deno.test("WireguardCore answers an initiation despite later replays from its endpoint", () =>
+  withLine(async (line) => {
+    const { clock, a, b, log } = line;
+    let first: Uint8Array | undefined;
+    line.filter = (datagram) => Boolean(first ??= Uint8Array.from(datagram));
+    send(a, b);
+    await clock.pass(100);
+    line.isHeld = true;
+    a.core.sendInitiation(a.peer);
+    await clock.pass(100);
+    line.forget();
+    for (let i = 0; i < 2; i++) {
+      b.core.receive(first ?? assert.fail(), { hostname: "a", port: a.port });
+      b.core.workOff(1);
+    }
+    await clock.pass(10);
+    assert.deepEqual(log, ["b response", "a keepalive"]);
   }));

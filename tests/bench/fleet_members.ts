@@ -117,7 +117,7 @@ async function addCluster(site: Site, name: string, count: number): Promise<stri
 }
 
 /** Creates clusters of mixed sizes. */
-async function createMembers(
+export async function createMembers(
   site: Site,
   machines: number,
   count: number,
