@@ -35,7 +35,8 @@ jobs:
           --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/tree/$GITHUB_REF_NAME"
       - name: Test the executable
         run: |
-          export BATUTA_TEST_PROGRAM="$(realpath dist/release/batuta-*-linux-amd64)"
+          BATUTA_TEST_PROGRAM="$(realpath dist/release/batuta-*-linux-amd64)"
+          export BATUTA_TEST_PROGRAM
           npx --yes deno@2.9.6 task test tests/install/packaging_test.ts tests/server/permissions_test.ts
       - name: Take the release notes from the changelog
         run: awk '/^## /{n++; next} n == 1' CHANGELOG.md > dist/notes.md
