@@ -5,7 +5,7 @@
 // A packed program starts its workers from this same module, told apart by their names.
 const WORKERS: Readonly<Record<string, () => Promise<unknown>>> = {
   server: () => import("./cli/serve_worker.ts"),
-  tunnel: () => import("./link/tunnel_worker.ts"),
+  tunnel: () => import("./server/proxy/tunnel_worker.ts"),
   sqlite: () => import("./cosi/store/sqlite/worker.ts"),
   programs: () => import("./soulstack/keeper/programs/worker.ts"),
   lab: () => import("./lab/fleet/worker.ts"),

@@ -44,6 +44,9 @@ export interface KubernetesReply {
   readonly text: string;
 }
 
+/** The CAs to trust, and the client's certificate and key; PEM. */
+export type KubernetesCredentials = Readonly<Record<"ca" | "cert" | "key", string>>;
+
 /** Options of a call. */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
@@ -68,11 +71,8 @@ export interface KubernetesCaller {
     request: HttpRequest,
     options: { readonly signal: AbortSignal },
   ): Promise<HttpResponse>;
-  /** Opens a dedicated TLS connection to the first control plane that accepts it. */
-  connect(
-    target: KubernetesTarget,
-    options: CallOptions & { readonly alpn?: readonly string[] },
-  ): Promise<{ readonly stream: TlsStream; readonly endpoint: string }>;
+  /** The credentials for {@linkcode connectToCluster}, which are valid for at least 12 hours. */
+  credentialsOf(target: KubernetesTarget): Promise<KubernetesCredentials>;
   close(): void;
 }
 
@@ -127,13 +127,39 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
           return { ...response, body: releasing(response.body, connection, release, signal) };
         });
       }),
-    connect: (target, { signal, alpn }) =>
-      eachEndpoint(target, signal, async (endpoint) => ({
-        endpoint,
-        stream: await pool.dial(target, endpoint, deadline(signal, answerMs), alpn),
-      })),
+    credentialsOf: pool.credentialsOf,
     close: () => pool.close(),
   };
+}
+
+/** Opens a dedicated TLS connection to the first control plane that accepts it. */
+export function connectToCluster(
+  net: KubernetesDialer,
+  target: Pick<KubernetesTarget, "cluster" | "endpoints">,
+  credentials: KubernetesCredentials,
+  { signal, alpn }: { readonly signal: AbortSignal; readonly alpn: readonly string[] },
+): Promise<{ readonly stream: TlsStream; readonly endpoint: string }> {
+  return eachEndpoint(target, signal, async (endpoint) => ({
+    endpoint,
+    stream: await dial(net, endpoint, credentials, deadline(signal, REQUEST_TIMEOUT_MS), alpn),
+  }));
+}
+
+function dial(
+  net: KubernetesDialer,
+  endpoint: string,
+  credentials: KubernetesCredentials,
+  signal: AbortSignal,
+  alpn: readonly string[] = ["http/1.1"],
+): Promise<TlsStream> {
+  const { host, port } = readHostPort(endpoint, "endpoint");
+  let stream: ByteStream | undefined;
+  return until(signal, () => stream?.close(), async () => {
+    stream = await net.dial(host, port, { signal });
+    // Close a connection that was established after the timeout.
+    if (signal.aborted) stream.close();
+    return await wrapTlsClient(stream, { ...credentials, verifyAddress: SERVER_NAME, alpn });
+  });
 }
 
 function deadline(signal: AbortSignal | undefined, ms: number): AbortSignal {
@@ -161,7 +187,7 @@ async function* releasing(
 
 /** The result of the first control plane that answers. */
 async function eachEndpoint<T>(
-  { cluster, endpoints }: KubernetesTarget,
+  { cluster, endpoints }: Pick<KubernetesTarget, "cluster" | "endpoints">,
   signal: AbortSignal | undefined,
   ask: (endpoint: string) => Promise<T>,
 ): Promise<T> {
@@ -183,7 +209,7 @@ async function eachEndpoint<T>(
   );
 }
 
-interface Pool {
+interface Pool extends Pick<KubernetesCaller, "credentialsOf"> {
   /** Runs one request on an idle or a new connection. `exchange` must release it or throw. */
   use<T>(
     target: KubernetesTarget,
@@ -192,12 +218,6 @@ interface Pool {
     signal: AbortSignal,
     exchange: (connection: HttpConnection, release: () => void) => Promise<T>,
   ): Promise<T>;
-  dial(
-    target: KubernetesTarget,
-    endpoint: string,
-    signal: AbortSignal,
-    alpn?: readonly string[],
-  ): Promise<TlsStream>;
   close(): void;
 }
 
@@ -211,25 +231,12 @@ function createPool(options: KubernetesCallerOptions): Pool {
     if (isClosed || isOld || !connection.isReusable) return connection.close();
     idle.put({ key, connection, openedMs, sinceMs: clock.nowMs() });
   };
-  const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal, alpn) => {
-    const client = await certificateOf(authority);
-    const { host, port } = readHostPort(endpoint, "endpoint");
-    let stream: ByteStream | undefined;
-    return await until(signal, () => stream?.close(), async () => {
-      stream = await net.dial(host, port, { signal });
-      // Close a connection that was established after the timeout.
-      if (signal.aborted) stream.close();
-      return await wrapTlsClient(stream, {
-        ca: `${authority.crt}\n${accepted}`,
-        cert: client.crt,
-        key: client.key.reveal(),
-        verifyAddress: SERVER_NAME,
-        alpn: alpn ?? ["http/1.1"],
-      });
-    });
+  const credentialsOf: Pool["credentialsOf"] = async ({ authority, accepted = "" }) => {
+    const { crt, key } = await certificateOf(authority);
+    return { ca: `${authority.crt}\n${accepted}`, cert: crt, key: key.reveal() };
   };
   return {
-    dial,
+    credentialsOf,
     use: async (target, endpoint, purpose, signal, exchange) => {
       const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
       const run = async (connection: HttpConnection, openedMs = clock.nowMs()) => {
@@ -255,8 +262,9 @@ function createPool(options: KubernetesCallerOptions): Pool {
           if (signal.aborted) throw error;
         }
       }
+      const credentials = await credentialsOf(target);
       // An unreachable control plane is skipped quickly, however long the call itself may take.
-      const stream = await dial(target, endpoint, deadline(signal, answerMs));
+      const stream = await dial(net, endpoint, credentials, deadline(signal, answerMs));
       return await run(openHttpConnection(stream, endpoint));
     },
     close: () => {

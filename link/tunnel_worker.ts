@@ -3,21 +3,33 @@
 /** The entry point of the tunnel's worker thread, which `startTunnel` starts. @module */
 
 import { WORKER_READY } from "../base/worker.ts";
-import { createTunnelHost } from "./tunnel/tunnel_host.ts";
+import { createTunnelHost, type TunnelHost } from "./tunnel/tunnel_host.ts";
 import { ChannelReceiver, createChannelSender } from "./tunnel/thread_channel.ts";
 import type { ChannelMemory, FromThread, ToThread } from "./tunnel/tunnel_messages.ts";
+import type { TunnelNet } from "./tunnel_net.ts";
 
 interface WorkerScope {
-  onmessage: ((event: MessageEvent<ChannelMemory | ToThread[]>) => void) | null;
+  onmessage: ((event: MessageEvent<ChannelMemory | MessagePort | ToThread[]>) => void) | null;
   postMessage(message: FromThread[] | typeof WORKER_READY, transfer?: Transferable[]): void;
+}
+
+type PortReceiver = (port: MessagePort, net: Pick<TunnelNet, "dial">) => void;
+
+let receivePort: PortReceiver | undefined;
+
+/** Lets a module that imports this one take the ports of `sendPort`, and dial within this thread. */
+export function receivePorts(receiver: PortReceiver): void {
+  receivePort = receiver;
 }
 
 /** Handles the main thread's messages until the worker is terminated. */
 function runTunnelWorker(scope: WorkerScope): void {
   let receiver: ChannelReceiver<ToThread> | undefined;
+  let host: TunnelHost;
   scope.onmessage = ({ data }) => {
     if (Array.isArray(data)) return receiver?.receive(data);
-    const host = createTunnelHost(createChannelSender<FromThread>({
+    if (data instanceof MessagePort) return receivePort?.(data, host);
+    host = createTunnelHost(createChannelSender<FromThread>({
       memory: data.fromThread,
       post: (batch, transfer) => scope.postMessage(batch, transfer),
       // The datagrams of one read are handled synchronously, so their messages share a wake-up.

@@ -56,7 +56,7 @@ function isBatuta(main: string): boolean {
 
 /** Each of these workers gets its own small bundle, so it does not parse the whole program. */
 const WORKERS = {
-  tunnel: "link/tunnel_worker.ts",
+  tunnel: "server/proxy/tunnel_worker.ts",
   programs: "soulstack/keeper/programs/worker.ts",
   sqlite: "cosi/store/sqlite/worker.ts",
 };

@@ -49,6 +49,8 @@ const MAX_WAITING = 8 << 20;
 /** An open audit log. */
 export class AuditLog {
   readonly file: AuditFile;
+  /** Each makes another thread pass on the events that it has buffered. */
+  readonly sources: (() => Promise<void>)[] = [];
   readonly #options: AuditLogOptions;
   readonly #limit: ReturnType<typeof createRefusalLimit>;
   readonly #followers = new Set<() => void>();
@@ -98,6 +100,12 @@ export class AuditLog {
     this.#waitingLength = this.#lost = 0;
     this.#isSynced = this.#isFailing = false;
     for (const wake of this.#followers) wake();
+  }
+
+  /** Writes the buffered events of all threads, so that a reader finds every earlier request. */
+  async flushAll(): Promise<void> {
+    for (const flush of this.sources) await flush();
+    this.flush();
   }
 
   #fail(error: unknown): void {

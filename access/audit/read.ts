@@ -33,7 +33,7 @@ export async function* searchLog(
   { orderBy, ...query }: AuditQuery,
   signal: AbortSignal,
 ): AsyncGenerator<StoredRecord> {
-  log.flush();
+  await log.flushAll();
   if (orderBy === undefined) return yield* scan(log, query, signal);
   const groups = new Map<string, number[]>();
   let count = 0;
@@ -88,7 +88,7 @@ export async function followStart(
   { fromId, fromMs }: { readonly fromId: number; readonly fromMs: number },
   signal: AbortSignal,
 ): Promise<number> {
-  log.flush();
+  await log.flushAll();
   if (fromId !== 0) return kept(log, fromId);
   const next = log.file.lastId() + 1;
   if (fromMs !== 0) { for await (const { id } of scan(log, { fromMs }, signal)) return id; }

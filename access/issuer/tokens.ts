@@ -186,7 +186,8 @@ export class Tokens {
   }
 }
 
-function expiryOf({ expiration }: KubernetesTokenSpec): number {
+/** When a token expires, in ms. */
+export function expiryOf({ expiration }: KubernetesTokenSpec): number {
   return expiration === undefined ? 0 : timestampMs(expiration);
 }
 

@@ -16,13 +16,10 @@ export function kernelNet(address: string): TunnelNet {
     // Listen only on the tunnel address, so that the port is not exposed to the host's other
     // networks.
     listen: (port) => Promise.try(() => listenTcp({ hostname: address, port })),
-    dial: (text, port, { signal } = {}) =>
-      Promise.try(() =>
-        dialTcp({
-          hostname: canonicalIpv6(text),
-          port,
-          ...(signal === undefined ? {} : { signal }),
-        })
-      ),
+    dial: dialByKernel,
   };
 }
+
+/** Connects to a peer through the tunnel's network interface. */
+export const dialByKernel: TunnelNet["dial"] = (text, port, options) =>
+  Promise.try(() => dialTcp({ ...options, hostname: canonicalIpv6(text), port }));

@@ -38,6 +38,8 @@ export type TunnelMode = "auto" | "tun" | "user" | "kernel";
 export interface TunnelOptions extends StartMessage {
   readonly mode: TunnelMode;
   readonly log: Logger;
+  /** The thread's entry point: `tunnel_worker.ts`, or a module that imports it. */
+  readonly module?: URL;
 }
 
 /** A running tunnel. */
@@ -54,6 +56,8 @@ export interface Tunnel {
 /** A tunnel that also accepts WireGuard packets from gRPC streams. */
 export interface PacketTunnel extends Tunnel {
   readonly packets: PacketStreams;
+  /** Transfers a port to `receivePorts` in the tunnel's thread. A disabled tunnel has no thread. */
+  readonly sendPort?: (port: MessagePort) => void;
 }
 
 /**
@@ -64,8 +68,8 @@ export interface PacketTunnel extends Tunnel {
  *   WireGuard also `permissionDenied`, and `alreadyExists` if another program uses the interface name.
  */
 export async function startTunnel(options: TunnelOptions): Promise<PacketTunnel> {
-  const { mode, log, ...start } = options;
-  const worker = await startWorker("tunnel", new URL("../tunnel_worker.ts", import.meta.url));
+  const { mode, log, module = new URL("../tunnel_worker.ts", import.meta.url), ...start } = options;
+  const worker = await startWorker("tunnel", module);
   const client = createClient(worker);
   try {
     const { inner, port } = await startInner(client, mode, start, log);
@@ -74,6 +78,7 @@ export async function startTunnel(options: TunnelOptions): Promise<PacketTunnel>
       net: inner === "user" ? client.net : kernelNet(start.address),
       peers: client.peers,
       packets: client.packets,
+      sendPort: (port) => worker.postMessage(port, [port]),
       failed: client.failed,
       async close() {
         await client.ask({ kind: "close" }, ignore).catch(() => {});

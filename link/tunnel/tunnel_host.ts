@@ -9,6 +9,8 @@
 import { CodedError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { type DeviceNet, startDevice } from "../device/device.ts";
+import type { TunnelNet } from "../tunnel_net.ts";
+import { dialByKernel } from "./kernel_net.ts";
 import { HostedStream } from "./hosted_stream.ts";
 import {
   clearKernelDevice,
@@ -32,7 +34,7 @@ import {
 } from "./tunnel_messages.ts";
 
 /** Handles the messages from the main thread. */
-export interface TunnelHost {
+export interface TunnelHost extends Pick<TunnelNet, "dial"> {
   handle(message: ToThread): void;
 }
 
@@ -142,6 +144,7 @@ export function createTunnelHost(post: Post): TunnelHost {
     }
   };
   return {
+    dial: (...args) => Promise.try(() => started() && (net?.dial ?? dialByKernel)(...args)),
     handle(message) {
       switch (message.kind) {
         case "request":

@@ -368,13 +368,14 @@ export class Authorizer {
     caller: Pick<Caller, "metadata" | "remoteAddress">,
     principal: Principal | undefined,
     action: AuditAction,
+    timeMs = this.#clock.nowMs(),
   ): void {
     // Sessions and Kubernetes tokens use an account without a signed call.
     if (principal?.userId) this.#seen.set(principal.keyId ?? principal.userId, principal);
     this.#sink?.({
       ...action,
       principal,
-      timeMs: this.#clock.nowMs(),
+      timeMs,
       address: caller.remoteAddress,
       userAgent: caller.metadata.text("user-agent") ?? "",
     });

@@ -46,7 +46,7 @@ export interface Context {
   /** Each returns why the server is not ready, if it is not. */
   readonly readinessChecks: (() => string | undefined)[];
   /** The listeners that read their certificates from files. */
-  readonly tlsListeners: TlsListener[];
+  readonly tlsListeners: Pick<TlsListener, "port" | "certFile" | "reload">[];
   /** Aborts when the server stops. */
   readonly signal: AbortSignal;
   readonly registry: Registry;

@@ -24,7 +24,7 @@ import { createManifestApi, type ManifestApi } from "../../kubernetes/manifests/
 import type { IssueClientCertificate } from "../../kubernetes/target.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
 import { peekResource } from "../../cosi/typed.ts";
-import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import type { ControlPlanes } from "../proxy/kubernetes/control.ts";
 import type { Context } from "./context.ts";
 
 /** The name under which the server appears in the audit logs of clusters. */
@@ -76,8 +76,8 @@ export function openKubernetesAccess(
     findTarget,
     call: caller.call,
     stream: caller.stream,
-    connect: caller.connect,
-    failingSinceMs: (endpoint) => failing.get(endpoint),
+    credentialsOf: caller.credentialsOf,
+    failing,
     check: async (cluster, upstream, { signal }) => {
       const target = await findTarget(cluster);
       if (target === undefined) return "the cluster has no secrets or no control planes";

@@ -2,6 +2,7 @@
 
 /** Starts the Kubernetes proxy for `kubectl`, with its tokens and OIDC issuer. @module */
 
+import type { AuditLog } from "../../access/audit/log.ts";
 import { createIssuerRoutes, type IssuerOptions } from "../../access/issuer/oidc.ts";
 import { Tokens } from "../../access/issuer/tokens.ts";
 import { systemClock as clock } from "../../base/clock.ts";
@@ -9,6 +10,7 @@ import { CodedError, formatError } from "../../base/errors.ts";
 import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
+import type { PacketTunnel } from "../../link/tunnel/tunnel.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
 import type { HttpRoutes } from "../../rpc/http1/routes.ts";
 import type { ManagementHandlers } from "../api/management.ts";
@@ -17,17 +19,25 @@ import { kubernetesProxyAddressOf } from "../config/kubernetes_proxy_section.ts"
 import { type Destination, kubeconfigHandlers } from "../services/management/kubeconfig.ts";
 import { createTokenService, issueToken } from "../services/management/kubernetes_tokens.ts";
 import { admitToken, requireGroups } from "../proxy/kubernetes/admission.ts";
-import { serveKubernetesProxy } from "../proxy/kubernetes/proxy.ts";
-import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import {
+  type ControlOptions,
+  type ControlPlanes,
+  type RunningProxy,
+  startProxyControl,
+} from "../proxy/kubernetes/control.ts";
 import { readConfiguredCa } from "./api_certificate.ts";
-import { type ApiPort, listenConfigured } from "./api_port.ts";
-import { type Context, inBackground, startReconcilers } from "./context.ts";
+import type { ApiPort } from "./api_port.ts";
+import { type Context, startReconcilers } from "./context.ts";
 
 /** The handlers that the API port serves for the Kubernetes proxy. */
 export interface KubernetesApis {
   readonly handlers: ManagementHandlers;
   readonly service: Service;
   readonly http: HttpRoutes;
+}
+
+interface Parts extends Pick<ControlOptions, "runDataPath" | "admit" | "state" | "planes"> {
+  readonly audit: AuditLog | undefined;
 }
 
 const PRUNE_EVERY_MS = 10 * 60_000;
@@ -42,6 +52,7 @@ export async function startKubernetesProxy(
   apiPort: ApiPort,
   state: StateCore,
   planes: ControlPlanes,
+  { tunnel, audit }: { readonly tunnel: PacketTunnel; readonly audit: AuditLog | undefined },
 ): Promise<KubernetesApis> {
   const { config, log } = context;
   const { authorizer, confirmations } = apiPort;
@@ -57,16 +68,13 @@ export async function startKubernetesProxy(
     state,
     periodic("access.TokenPruning", PRUNE_EVERY_MS, () => tokens.prune()),
   );
-  let opened: Promise<Destination> | undefined;
-  const openProxy = (): Promise<Destination> =>
-    opened ??= openPort(context, apiPort, tokens, planes).catch((error) => {
-      opened = undefined;
-      // Clients receive only the message, so it includes the cause.
-      throw new CodedError(
-        "failedPrecondition",
-        `Cannot open the Kubernetes proxy (kubernetesProxy.bindAddress): ${formatError(error)}`,
-      );
-    });
+  const openProxy = openerOf(context, apiPort, {
+    runDataPath: (port) => runNextTo(tunnel, port),
+    admit: (id) => admitToken(authorizer, tokens, id),
+    state,
+    planes,
+    audit,
+  });
   if (config.kubernetesProxy.bindAddress !== undefined) await openProxy();
   else if (authorizer.mode === "accounts" && hasApiTls(config) || tokens.list().length > 0) {
     await openProxy().catch((error) =>
@@ -116,35 +124,48 @@ export async function startKubernetesProxy(
   };
 }
 
+/** Without a tunnel the proxy only refuses requests, which needs no thread. */
+async function runNextTo(tunnel: PacketTunnel, port: MessagePort): Promise<never> {
+  if (tunnel.sendPort !== undefined) tunnel.sendPort(port);
+  else (await import("../proxy/kubernetes/data_path.ts")).runDataPath(port, tunnel.net);
+  return await tunnel.failed;
+}
+
+/** Returns a function that opens the port once. It is closed as soon as the server stops. */
+function openerOf(context: Context, apiPort: ApiPort, parts: Parts): () => Promise<Destination> {
+  let opened: ReturnType<typeof openPort> | undefined;
+  const close = () => opened?.then(({ proxy }) => proxy.close(), () => {});
+  context.signal.addEventListener("abort", close);
+  context.cleanup.defer(close);
+  return () =>
+    opened ??= openPort(context, apiPort, parts).catch((error) => {
+      opened = undefined;
+      // Clients receive only the message, so it includes the cause.
+      throw new CodedError(
+        "failedPrecondition",
+        `Cannot open the Kubernetes proxy (kubernetesProxy.bindAddress): ${formatError(error)}`,
+      );
+    });
+}
+
 async function openPort(
   context: Context,
   { authorizer, certificate, formerUrls }: ApiPort,
-  tokens: Tokens,
-  planes: ControlPlanes,
-): Promise<Destination> {
-  const { config, log, signal } = context;
-  const { advertisedUrl, maxRequests } = config.kubernetesProxy;
+  parts: Parts,
+): Promise<Destination & { readonly proxy: RunningProxy }> {
+  const { config, log, signal, tlsListeners } = context;
+  signal.throwIfAborted();
+  const { advertisedUrl, maxRequests, externalTls } = config.kubernetesProxy;
   const { host: hostname, port } = kubernetesProxyAddressOf(config);
   const ofApi = await certificate();
   const tls = config.acme.kubernetesProxy ? ofApi : ofApi.builtIn ?? ofApi;
-  const listener = listenConfigured(context, { hostname, port, alpn: ["http/1.1"] }, tls);
-  const admit = (id: string) => admitToken(authorizer, tokens, id);
-  inBackground(
-    context,
-    serveKubernetesProxy(listener, {
-      admit,
-      authorizer,
-      formerUrls,
-      planes,
-      maxRequests,
-      clock,
-      log,
-      signal,
-    }),
-  );
+  const caPem = externalTls ? await readConfiguredCa(context) : tls.caPem;
+  const listen = { hostname, port, certFile: tls.certificate, keyFile: tls.key, maxRequests };
+  const proxy = await startProxyControl({ ...parts, listen, authorizer, formerUrls, log });
+  tlsListeners.push({ port: proxy.port, certFile: tls.certificate, reload: proxy.reload });
+  parts.audit?.sources.push(proxy.flush);
   const url = advertisedUrl ??
-    `https://${formatHostPort({ host: apiHostOf(config), port: listener.port })}`;
+    `https://${formatHostPort({ host: apiHostOf(config), port: proxy.port })}`;
   log.info("kubernetes proxy started", { address: url });
-  const { externalTls } = config.kubernetesProxy;
-  return { url, caPem: externalTls ? await readConfiguredCa(context) : tls.caPem };
+  return { url, caPem, proxy };
 }

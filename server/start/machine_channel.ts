@@ -74,6 +74,7 @@ export async function startMachineChannel(
       openPorts: openPorts(config),
       // The runtime cannot allow the tunnel's subnet, which a network interface would need.
       mode: config.permissions.allowedHosts === undefined ? config.wireguard.mode : "user",
+      module: new URL("../proxy/tunnel_worker.ts", import.meta.url),
       log,
     })
     : noTunnel();

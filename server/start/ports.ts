@@ -169,7 +169,7 @@ export async function serveApi(
   const talosParts = { net: tunnel.net, policy, talos: machines, kubernetes: planes.api };
   const talos = openTalosAccess(context, apiPort, state, talosParts);
   const signIn = startSignIn(context, apiPort, state);
-  const kubernetes = await startKubernetesProxy(context, apiPort, state, planes);
+  const kubernetes = await startKubernetesProxy(context, apiPort, state, planes, { tunnel, audit });
   const common = { state, authorizer, clock: systemClock };
   const { requests } = gitSources;
   await apiPort.handTo({

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { Awaitable } from "../../../base/awaitable.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { codeOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
@@ -18,6 +19,7 @@ import {
 } from "../../../rpc/http1/head.ts";
 import type { IncomingStream, StreamListener } from "../../../rpc/stream/stream.ts";
 import { writeAll } from "../../../rpc/stream/write_all.ts";
+import { gatedStream } from "./gated_stream.ts";
 import { Peer } from "./peer.ts";
 
 /** The connection of a client. */
@@ -40,11 +42,13 @@ export interface ProxyOptions<P> {
   /**
    * Authorizes a request or throws. May instead return a full response that ends the connection.
    */
-  readonly admit: (client: ProxyClient<P>, head: RequestHead) => P | Uint8Array;
+  readonly admit: (client: ProxyClient<P>, head: RequestHead) => Awaitable<P | Uint8Array>;
   /** Returns whether another request may follow. */
   readonly answer: (client: ProxyClient<P>, head: RequestHead, pass: P) => Promise<boolean>;
   /** Returns a function that reauthorizes an open request. False or an error ends the request. */
   readonly review: () => (pass: P) => boolean;
+  /** Reauthorizes an open request before each read and write, if `review` may lag behind. */
+  readonly confirm?: (pass: P) => Awaitable<boolean>;
   readonly formatRefusal: (error: unknown) => Uint8Array;
   readonly clock: Clock;
   readonly log: Logger;
@@ -56,6 +60,9 @@ const MAX_HEAD_BYTES = 128 * 1024;
 
 /** The limit of unauthenticated connections; the oldest is closed to make room. */
 const MAX_UNAUTHENTICATED = 512;
+
+/** No connection is accepted while this many requests, each with its head, wait for a decision. */
+const MAX_WAITING = 1_024;
 
 const MAX_CLIENTS = 20_000;
 const FIRST_REQUEST_MS = 10_000;
@@ -73,6 +80,7 @@ export class ProxyClients<P> {
   readonly #options: ProxyOptions<P>;
   readonly #clients = new Map<ProxyClient<P>, Promise<void>>();
   readonly #unauthenticated = new Set<ProxyClient<P>>();
+  #waiting = 0;
 
   constructor(options: ProxyOptions<P>) {
     this.#options = options;
@@ -95,13 +103,14 @@ export class ProxyClients<P> {
   }
 
   #accept({ stream, remoteAddress }: IncomingStream): void {
-    if (this.#clients.size >= MAX_CLIENTS) return stream.close();
+    if (this.#clients.size >= MAX_CLIENTS || this.#waiting >= MAX_WAITING) return stream.close();
     const [oldest] = this.#unauthenticated;
     if (oldest !== undefined && this.#unauthenticated.size >= MAX_UNAUTHENTICATED) {
       this.#end(oldest);
     }
+    const { confirm = () => true } = this.#options;
     const client: ProxyClient<P> = {
-      peer: new Peer(stream),
+      peer: new Peer(gatedStream(stream, () => client.open === undefined || confirm(client.open))),
       remoteAddress,
       deadlineMs: this.#options.clock.nowMs() + FIRST_REQUEST_MS,
       open: undefined,
@@ -163,9 +172,20 @@ export class ProxyClients<P> {
     await peer.finish();
   }
 
+  async #wait<T>(decision: Promise<T>): Promise<T> {
+    this.#waiting++;
+    try {
+      return await decision;
+    } finally {
+      this.#waiting--;
+    }
+  }
+
   async #answer(client: ProxyClient<P>, head: RequestHead): Promise<boolean> {
     const { admit, answer, clock } = this.#options;
-    const pass = admit(client, head);
+    const admitted = admit(client, head);
+    const pass = admitted instanceof Promise ? await this.#wait(admitted) : admitted;
+    if (client.isEnded) return false;
     if (pass instanceof Uint8Array) {
       await writeAll(client.peer.stream, pass);
       return false;

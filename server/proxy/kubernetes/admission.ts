@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Maps a kubeconfig token to a Kubernetes user and groups. Permissions are checked for each
- * request, and again while a request is open.
- *
- * @module
- */
+/** Maps a kubeconfig token to a Kubernetes user and groups, with the current permissions. @module */
 
-import type { Tokens } from "../../../access/issuer/tokens.ts";
+import { expiryOf, type Tokens } from "../../../access/issuer/tokens.ts";
 import type { Principal } from "../../../access/permissions/principal.ts";
+import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { Identity } from "../../../resources/auth/identity.ts";
+import { PublicKey } from "../../../resources/auth/public_key.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
+import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";
+import { User } from "../../../resources/auth/user.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 
 /** The user and groups that a token's requests impersonate. */
@@ -19,7 +21,20 @@ export interface Admission {
   readonly clusterUuid: string;
   readonly user: string;
   readonly groups: readonly string[];
+  /** When the token or its key expires. */
+  readonly expiresMs: number;
 }
+
+/** The types that {@linkcode admitToken} reads. A change to one invalidates all cached decisions. */
+export const ADMISSION_INPUTS = [
+  AccessPolicy,
+  ClusterUUID,
+  Identity,
+  KubernetesToken,
+  PublicKey,
+  TokenExchangeRule,
+  User,
+];
 
 /**
  * The group of everyone who may read the cluster in Batuta. It has no permissions until a role is
@@ -43,8 +58,10 @@ export function requireGroups(
  * access.
  */
 export function admitToken(authorizer: Authorizer, tokens: Tokens, id: string): Admission {
-  const { principal, spec: { cluster, clusterUuid, user, groups } } = tokens.get(id);
-  const holder = { principal, cluster, clusterUuid };
+  const { principal, spec } = tokens.get(id);
+  const { cluster, clusterUuid, user, groups } = spec;
+  const expiresMs = Math.min(expiryOf(spec), principal.keyExpiresMs ?? Infinity);
+  const holder = { principal, cluster, clusterUuid, expiresMs };
   if (user === "") {
     return {
       ...holder,

@@ -3,9 +3,8 @@
 /** Builds the audit events of requests through the Kubernetes proxy. @module */
 
 import type { AuditAction } from "../../../access/audit/event.ts";
+import type { Principal } from "../../../access/permissions/principal.ts";
 import { formatError } from "../../../base/errors.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
 import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
 import type { Admission } from "./admission.ts";
 
@@ -20,22 +19,33 @@ function lineOf({ method, target }: Request): string {
   return `${method} ${target.slice(0, 1024).split("?", 1)[0]}`;
 }
 
-/** The source address and user agent of a request. */
-export function callerOf(
+/** A request, as the data path reports it to the main thread. */
+export interface RequestEvent {
+  readonly timeMs: number;
+  readonly remoteAddress: string;
+  readonly userAgent: string;
+  readonly host: string | undefined;
+  /** Absent if the request was refused. */
+  readonly principal: Principal | undefined;
+  readonly action: AuditAction;
+}
+
+/** Adds the caller and the time to the action of a request. */
+export function eventOf(
   head: Request,
   remoteAddress: string,
-): Pick<Caller, "metadata" | "remoteAddress"> {
-  return {
-    remoteAddress,
-    metadata: new Metadata(["user-agent", shortField(head, "user-agent") ?? ""]),
-  };
+  principal: Principal | undefined,
+  action: AuditAction,
+): RequestEvent {
+  const [userAgent = "", host] = [shortField(head, "user-agent"), shortField(head, "host")];
+  return { timeMs: Date.now(), remoteAddress, userAgent, host, principal, action };
 }
 
 /** The audit event of an authorized request. One that an API method makes has no token. */
 export function accessOf(
   head: Request,
   tokenId: string | undefined,
-  { cluster, clusterUuid, user }: Admission,
+  { cluster, clusterUuid, user }: Pick<Admission, "cluster" | "clusterUuid" | "user">,
 ): AuditAction {
   const access = {
     full_method_name: lineOf(head),

@@ -19,7 +19,7 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import { requireGroups } from "./admission.ts";
 import { accessOf } from "./audit_events.ts";
 import { forwardedFields } from "./headers.ts";
-import type { ControlPlanes } from "./upstreams.ts";
+import type { ControlPlanes } from "./control.ts";
 
 export interface CallerReadOptions {
   readonly state: StateView;

@@ -34,7 +34,7 @@ const DROPPED_FAMILIES = /^(?:x-remote-|x-forwarded-|x-sidero-|proxy-)/;
  */
 export function forwardedFields(
   head: Pick<RequestHead, "fields">,
-  admission: Admission,
+  admission: Pick<Admission, "user" | "groups">,
   remoteAddress: string,
 ): string[] {
   const { user, groups } = admission;

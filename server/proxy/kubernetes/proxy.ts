@@ -9,13 +9,14 @@
  * to the API server. Writes and upgrades, which cannot be repeated, get an HTTP/1.1 connection each.
  *
  * The proxy has an administrator's certificate, so every request impersonates its user, and raw
- * bytes flow only after the API server has accepted an upgrade. Tokens carry no permissions; those
- * are looked up for each request.
+ * bytes flow only after the API server has accepted an upgrade. Tokens carry no permissions; a
+ * request starts, and its bytes flow, only under a current decision of the authorizer.
  *
  * @module
  */
 
 import { tokenIdOf } from "../../../access/signature/bearer.ts";
+import { andThen, type Awaitable } from "../../../base/awaitable.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
@@ -29,24 +30,22 @@ import {
 import type { Session } from "../../../rpc/http2/session.ts";
 import type { StreamListener } from "../../../rpc/stream/stream.ts";
 import { writeAll } from "../../../rpc/stream/write_all.ts";
-import type { FormerUrls } from "../../api/former_urls.ts";
-import type { Authorizer } from "../../api/authorizer.ts";
 import type { Admission } from "./admission.ts";
-import { accessOf, callerOf, refusalOf } from "./audit_events.ts";
+import { accessOf, eventOf, refusalOf, type RequestEvent } from "./audit_events.ts";
+import type { Decisions } from "./decisions.ts";
 import { exchange } from "../http/exchange.ts";
 import { http2Fields, type Outcome, relay } from "../http/http2_exchange.ts";
 import { hasRoom } from "../http/http2_session.ts";
 import { forwardedFields } from "./headers.ts";
 import { type ProxyClient, ProxyClients } from "../http/clients.ts";
 import { formatRefusal } from "./refusal.ts";
-import { type ControlPlanes, type Upstream, Upstreams } from "./upstreams.ts";
+import { type Upstream, type UpstreamConnector, Upstreams } from "./upstreams.ts";
 
 export interface KubernetesProxyOptions {
-  /** Authorizes a token by its ID, using the current permissions. */
-  readonly admit: (tokenId: string) => Admission;
-  readonly authorizer: Pick<Authorizer, "audit">;
-  readonly formerUrls?: FormerUrls;
-  readonly planes: ControlPlanes;
+  readonly decisions: Decisions;
+  /** Receives the audit event of each request that has a token. */
+  readonly record: (event: RequestEvent) => void;
+  readonly planes: UpstreamConnector;
   /** How many requests one account may have open. */
   readonly maxRequests: number;
   readonly clock: Clock;
@@ -72,11 +71,17 @@ export function serveKubernetesProxy(
   return new KubernetesProxy(options).serve(listener);
 }
 
+/** An open request may continue while its token is valid and keeps all its groups. */
+function covers(current: Admission | undefined, { groups }: Admission): boolean {
+  return current !== undefined && groups.every((group) => current.groups.includes(group));
+}
+
 class KubernetesProxy {
   readonly #options: KubernetesProxyOptions;
   readonly #upstreams: Upstreams;
   /** Open requests by identity. */
   readonly #requests = new Map<string, number>();
+  #reviewedMs = 0;
 
   constructor(options: KubernetesProxyOptions) {
     this.#options = options;
@@ -89,23 +94,23 @@ class KubernetesProxy {
       admit: (client, head) => this.#enter(client, head),
       answer: (client, head, { admission }) => this.#answer(client, head, admission),
       review: () => this.#review(),
+      confirm: ({ tokenId, admission }) =>
+        andThen(this.#options.decisions.admit(tokenId), (current) => covers(current, admission)),
       formatRefusal,
     }).serve(listener);
     this.#upstreams.close();
   }
 
-  /** An open request may continue while its token is valid and keeps all its groups. */
   #review(): (pass: Pass) => boolean {
+    const { decisions, clock } = this.#options;
     this.#upstreams.sweep();
-    const judged = new Map<string, Admission>();
-    return ({ tokenId, admission }) => {
-      const current = judged.get(tokenId) ?? this.#options.admit(tokenId);
-      judged.set(tokenId, current);
-      return admission.groups.every((group) => current.groups.includes(group));
-    };
+    // The last review marked the tokens of open requests as used, however long ago it ran.
+    decisions.renew(this.#reviewedMs);
+    this.#reviewedMs = clock.nowMs();
+    return ({ tokenId, admission }) => covers(decisions.findLast(tokenId), admission);
   }
 
-  #enter(client: Client, head: RequestHead): Pass {
+  #enter({ remoteAddress }: Client, head: RequestHead): Awaitable<Pass> {
     const token = /^bearer +(\S+)$/i.exec(findField(head.fields, "authorization") ?? "")?.[1];
     if (token === undefined) {
       throw new CodedError(
@@ -114,11 +119,17 @@ class KubernetesProxy {
       );
     }
     const tokenId = tokenIdOf(token);
-    const admission = this.#admit(client, head, tokenId);
-    const { formerUrls } = this.#options;
-    const url = formerUrls?.urlOf(findField(head.fields, "host"));
-    if (url) formerUrls?.record(url, admission.principal, findField(head.fields, "user-agent"));
-    return { tokenId, admission };
+    const { decisions, record } = this.#options;
+    const enter = (admission: Admission): Pass => {
+      record(eventOf(head, remoteAddress, admission.principal, accessOf(head, tokenId, admission)));
+      return { tokenId, admission };
+    };
+    const decision = decisions.admit(tokenId);
+    if (!(decision instanceof Promise)) return enter(decision);
+    return decision.then(enter, (error) => {
+      record(eventOf(head, remoteAddress, undefined, refusalOf(head, tokenId, error)));
+      throw error;
+    });
   }
 
   /** Returns whether another request may follow. */
@@ -192,18 +203,5 @@ class KubernetesProxy {
       if (session === undefined || session.draining) return "unanswered";
     }
     return await relay(client, session, request);
-  }
-
-  #admit(client: Client, head: RequestHead, tokenId: string): Admission {
-    const { admit, authorizer } = this.#options;
-    const caller = callerOf(head, client.remoteAddress);
-    try {
-      const admission = admit(tokenId);
-      authorizer.audit(caller, admission.principal, accessOf(head, tokenId, admission));
-      return admission;
-    } catch (error) {
-      authorizer.audit(caller, undefined, refusalOf(head, tokenId, error));
-      throw error;
-    }
   }
 }

@@ -9,13 +9,14 @@ import { ANONYMOUS } from "../../../access/permissions/principal.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { silentLogger } from "../../../base/log.ts";
-import { Secret } from "../../../base/redact.ts";
 import { readBody } from "../../../rpc/http1/body.ts";
 import { type Framing, readHead, readUntil } from "../../../rpc/http1/head.ts";
 import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 import { dialTcp, listenTcp } from "../../../rpc/stream/tcp.ts";
 import { writeAll } from "../../../rpc/stream/write_all.ts";
+import type { Admission } from "./admission.ts";
+import { decideTokens, Decisions } from "./decisions.ts";
 import { serveKubernetesProxy } from "./proxy.ts";
 
 const hostname = "127.0.0.1";
@@ -46,15 +47,48 @@ function wireOf(stream: ByteStream) {
   };
 }
 
+/** The main thread, which decides by a table of each user's groups. */
+function startAuthority(nowMs: () => number) {
+  const table = new Map([["zoë", ["dev"]], ["ann", ["dev"]], ["bob", []], ["root", [
+    "system:masters",
+  ]]]);
+  const generation = new Int32Array(1);
+  const groups = {
+    set(user: string, own: string[]) {
+      table.set(user, own);
+      Atomics.add(generation, 0, 1);
+      return groups;
+    },
+    delete: (user: string) => table.delete(user) && Atomics.add(generation, 0, 1),
+  };
+  const admit = (id: string): Admission => {
+    const [user, groups] = [...table].find(([name]) => tokenIdOf(encodeURI(name)) === id) ?? [];
+    if (!user || !groups) throw new CodedError("unauthenticated", "The token is unknown");
+    const cluster = user === "bob" ? "two" : "one";
+    const principal = { ...ANONYMOUS, identity: user };
+    return { principal, cluster, clusterUuid: cluster, user, groups, expiresMs: Infinity };
+  };
+  let hanging: Promise<void> | undefined;
+  const decide = async (ids: readonly string[]) => {
+    await hanging;
+    return decideTokens(ids, admit, { generation, nowMs });
+  };
+  /** Stops answering, and returns the function that resumes. */
+  const hang = (): () => void => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    hanging = promise;
+    return resolve;
+  };
+  return { groups, hang, decisions: new Decisions({ decide, generation, nowMs }) };
+}
+
 /**
  * A token is its user's name; "bob" is in another cluster.
  *
  * @param protocol The protocol that the API servers choose if the proxy offers it.
  */
 export function startProxy(protocol = "http/1.1", maxRequests = 2) {
-  const groups = new Map([["zoë", ["dev"]], ["ann", ["dev"]], ["bob", []], ["root", [
-    "system:masters",
-  ]]]);
+  const { groups, hang, decisions } = startAuthority((): number => world.nowMs);
   const [front, back] = [listenTcp({ hostname, port: 0 }), listenTcp({ hostname, port: 0 })];
   const accepted = back[Symbol.asyncIterator]();
   const stop = new AbortController();
@@ -62,31 +96,21 @@ export function startProxy(protocol = "http/1.1", maxRequests = 2) {
   const keep = (stream: ByteStream) => wires.adopt(wireOf(stream), (wire) => wire.close());
   const world = {
     groups,
+    hang,
     events: [] as AuditAction[],
     dialled: [] as string[],
     failing: new Map<string, number>(),
     nowMs: 0,
   };
   const serving = serveKubernetesProxy(front, {
-    admit: (id) => {
-      const [user, own] = [...groups].find(([name]) => tokenIdOf(encodeURI(name)) === id) ?? [];
-      if (!user || !own) throw new CodedError("unauthenticated", "The token is unknown");
-      const cluster = user === "bob" ? "two" : "one";
-      return {
-        principal: { ...ANONYMOUS, identity: user },
-        cluster,
-        clusterUuid: cluster,
-        user,
-        groups: own,
-      };
-    },
-    authorizer: { audit: (_caller, _principal, auditEvent) => void world.events.push(auditEvent) },
+    decisions,
+    record: ({ action }) => void world.events.push(action),
     planes: {
-      findTarget: (cluster) =>
+      findRoute: (cluster) =>
         Promise.resolve({
           cluster,
           endpoints: [`${cluster}-a`, `${cluster}-b`],
-          authority: { crt: "", key: new Secret("") },
+          credentials: { ca: "", cert: "", key: "" },
         }),
       connect: async ({ endpoints: [endpoint = ""] }, { alpn: offered }) => {
         world.dialled.push(endpoint);

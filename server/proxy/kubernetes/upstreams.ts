@@ -12,9 +12,10 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
+import type { KubernetesCredentials } from "../../../kubernetes/caller.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import type { TlsStream } from "../../../rpc/stream/tls.ts";
 import type { Session } from "../../../rpc/http2/session.ts";
 import { hasRoom, startSession } from "../http/http2_session.ts";
 import type { Admission } from "./admission.ts";
@@ -32,9 +33,19 @@ export interface Upstream extends Connection {
   readonly clusterUuid: string;
 }
 
+/** The control planes of a cluster, and the proxy's credentials for them. */
+export interface ClusterRoute extends Pick<KubernetesTarget, "cluster" | "endpoints"> {
+  readonly credentials: KubernetesCredentials;
+}
+
 /** How control planes are found and reached. */
-export interface ControlPlanes extends Pick<KubernetesCaller, "connect"> {
-  findTarget(cluster: string): Promise<KubernetesTarget | undefined>;
+export interface UpstreamConnector {
+  /** Called for each new connection, which therefore follows a CA rotation at once. */
+  findRoute(cluster: string): Promise<ClusterRoute | undefined>;
+  connect(
+    route: ClusterRoute,
+    options: { readonly signal: AbortSignal; readonly alpn: readonly string[] },
+  ): Promise<{ readonly stream: TlsStream; readonly endpoint: string }>;
   /** Since when all probes of a control plane have failed. `undefined` if it is healthy. */
   failingSinceMs(endpoint: string): number | undefined;
 }
@@ -55,7 +66,7 @@ const GIVE_UP_AFTER_MS = 30_000;
 
 /** The connections of all clusters. */
 export class Upstreams {
-  readonly #planes: ControlPlanes;
+  readonly #planes: UpstreamConnector;
   readonly #nowMs: () => number;
   readonly #all = new Set<Upstream>();
   /** Idle connections by cluster UUID, each with the time at which it became idle. */
@@ -66,7 +77,7 @@ export class Upstreams {
   readonly #dials = new Map<string, Promise<Session | undefined>>();
   #turn = 0;
 
-  constructor(planes: ControlPlanes, nowMs: () => number) {
+  constructor(planes: UpstreamConnector, nowMs: () => number) {
     this.#planes = planes;
     this.#nowMs = nowMs;
   }
@@ -133,7 +144,7 @@ export class Upstreams {
 
   /** Connects round-robin. Control planes that fail their probes are tried last. */
   async #connect({ cluster }: Admission, signal: AbortSignal, alpn: readonly string[]) {
-    const target = await this.#planes.findTarget(cluster);
+    const target = await this.#planes.findRoute(cluster);
     if (target === undefined) {
       throw new CodedError(
         "unavailable",

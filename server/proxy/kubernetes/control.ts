@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The main thread's part of the Kubernetes proxy. It decides about tokens, issues the client
+ * certificates and writes the audit log for `data_path.ts`, which has no state and no CA key.
+ *
+ * @module
+ */
+
+import type { AuditLog } from "../../../access/audit/log.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { connectPort } from "../../../base/port_calls.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { FormerUrls } from "../../api/former_urls.ts";
+import { type Admission, ADMISSION_INPUTS } from "./admission.ts";
+import type { ControlCalls, DataPathCalls, ListenOptions } from "./calls.ts";
+import { decideTokens } from "./decisions.ts";
+
+/** What the server knows about the control planes of its clusters. */
+export interface ControlPlanes extends Pick<KubernetesCaller, "credentialsOf"> {
+  findTarget(cluster: string): Promise<KubernetesTarget | undefined>;
+  /** Since when all probes have failed, by the endpoint of each unhealthy control plane. */
+  readonly failing: ReadonlyMap<string, number>;
+}
+
+export interface ControlOptions {
+  /** Starts the data path on the other end of a port. Rejects when its thread has failed. */
+  readonly runDataPath: (port: MessagePort) => Promise<unknown>;
+  readonly listen: ListenOptions;
+  readonly state: Pick<StateCore, "openKindWatch">;
+  /** Authorizes a token by its ID, using the current permissions. */
+  readonly admit: (tokenId: string) => Admission;
+  readonly authorizer: Pick<Authorizer, "audit">;
+  readonly audit: Pick<AuditLog, "flush"> | undefined;
+  readonly formerUrls: FormerUrls;
+  readonly planes: ControlPlanes;
+  readonly log: Logger;
+}
+
+/** A proxy that listens. */
+export interface RunningProxy {
+  readonly port: number;
+  /** Reads the certificate files again. */
+  reload(): void;
+  /** Resolves when all requests so far are recorded. */
+  flush(): Promise<void>;
+  /** Closes the port and all connections, and records the last requests. */
+  close(): Promise<void>;
+}
+
+/** Starts the data path. Throws a `CodedError` if it cannot listen. */
+export async function startProxyControl(options: ControlOptions): Promise<RunningProxy> {
+  const stop = new AbortController();
+  const generation = await countChanges(options.state, stop.signal);
+  const { port1, port2 } = new MessageChannel();
+  const path = connectPort<ControlCalls, DataPathCalls>(port1, callsOf(options, generation));
+  options.runDataPath(port2).catch(path.close);
+  // These calls fail only after the thread has ended, which the tunnel reports.
+  const tell = (name: Exclude<keyof DataPathCalls, "listen">) => path.call(name).catch(() => {});
+  const close = async (): Promise<void> => {
+    await tell("stop");
+    stop.abort();
+    path.close(new CodedError("unavailable", "The Kubernetes proxy has stopped"));
+  };
+  try {
+    const port = await path.call("listen", options.listen, generation);
+    return { port, reload: () => tell("reloadCertificate"), flush: () => tell("flush"), close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** The state calls `onReady` synchronously, so a change is counted before its writer sees it. */
+async function countChanges(
+  state: ControlOptions["state"],
+  signal: AbortSignal,
+): Promise<Int32Array> {
+  const generation = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  for (const kind of ADMISSION_INPUTS) {
+    const watch = await state.openKindWatch(kind, { signal });
+    watch.onReady = () => {
+      Atomics.add(generation, 0, 1);
+      watch.take();
+    };
+  }
+  return generation;
+}
+
+function callsOf(options: ControlOptions, generation: Int32Array): ControlCalls {
+  const { admit, authorizer, audit, formerUrls, planes, log } = options;
+  return {
+    decide: (tokenIds) => ({
+      ...decideTokens(tokenIds, admit, { generation, nowMs: Date.now }),
+      failing: planes.failing,
+    }),
+    async findRoute(cluster) {
+      const target = await planes.findTarget(cluster);
+      return target &&
+        { cluster, endpoints: target.endpoints, credentials: await planes.credentialsOf(target) };
+    },
+    record(events) {
+      for (const { timeMs, remoteAddress, userAgent, host, principal, action } of events) {
+        const metadata = new Metadata(["user-agent", userAgent]);
+        authorizer.audit({ remoteAddress, metadata }, principal, action, timeMs);
+        const url = formerUrls.urlOf(host);
+        if (url && principal) formerUrls.record(url, principal, userAgent);
+      }
+      // The events have already waited for their batch.
+      audit?.flush();
+    },
+    log: (level, message, fields) => log[level](message, fields),
+  };
+}
