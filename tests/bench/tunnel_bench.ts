@@ -3,18 +3,16 @@
 /**
  * Benchmarks the tunnel against wireguard-go. A peer that uses wireguard-go and kernel TCP
  * exchanges data with three echo servers: wireguard-go, our user-space network stack, and our TUN
- * interface.
+ * interface. `BATUTA_BENCH_BASELINE_SOURCE` adds the tunnel of another checkout.
  *
- * Needs root and `wireguard-go`. Compare the ratios: each round measures all three in a row.
+ * Needs root and `wireguard-go`. Compare the ratios: each round measures all servers in a row.
  *
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { resolve } from "node:path";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
-import { echo } from "../../link/testing.ts";
-import { startTunnel, type TunnelMode } from "../../link/tunnel/tunnel.ts";
 import { endChild } from "../support/child_process.ts";
 import {
   isPossible,
@@ -24,16 +22,18 @@ import {
   type Peer,
   startWireguardGo,
   withPeer,
+  withServerNamespace,
 } from "../support/wireguard_go.ts";
 import { cpuMs, median, report, sized } from "./figures.ts";
 
-const SIZE = sized(64, 8) * 1024 * 1024;
+const SIZE = sized(256, 8) * 1024 * 1024;
 const ROUNDS = sized(3, 1);
-const PEER = "wireguard-go";
-const PORT = 8091;
-const UDP_PORT = 50_187;
-const PROGRAM = new URL("../support/wireguard_go_peer.ts", import.meta.url).pathname;
-const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
+const PORT = "8091";
+const UDP_PORT = "50187";
+const ROOT = new URL("../..", import.meta.url).pathname;
+const DENO = [Deno.execPath(), "run", "-qA", "--config", `${ROOT}deno.json`];
+const PEER_PROGRAM = [...DENO, `${ROOT}tests/support/wireguard_go_peer.ts`];
+const BASELINE = Deno.env.get("BATUTA_BENCH_BASELINE_SOURCE");
 
 const server = generateKey();
 const machine = generateKey();
@@ -43,81 +43,80 @@ interface Figure {
   readonly cpuSeconds: number;
 }
 
-/**
- * Connects the peer to an endpoint, and measures sending data that is echoed back.
- *
- * @param pids The processes of the server: its tunnel and its echo service.
- */
-async function measure(peer: Peer, endpoint: string, ...pids: number[]): Promise<Figure> {
-  const serverCpuMs = async (): Promise<number> =>
-    (await Promise.all(pids.map((pid) => cpuMs(pid)))).reduce((sum, ms) => sum + ms);
-  await peer.set("peer", server.publicKey, "remove");
-  const allowed = ["allowed-ips", `${SERVER_ADDRESS}/128`];
-  await peer.set("peer", server.publicKey, ...allowed, "endpoint", endpoint);
-  const program = [Deno.execPath(), "run", "-A", "--config", CONFIG, PROGRAM];
-  const echoed = (size: number): Promise<Deno.CommandOutput> =>
-    peer.inside(...program, "send", SERVER_ADDRESS, String(PORT), String(size)).output();
-  // The first exchange brings up the tunnel and warms the code.
-  if (!(await echoed(1024 * 1024)).success) throw new Error(`Cannot reach ${endpoint}`);
-  const cpuBefore = await serverCpuMs();
-  const startMs = performance.now();
-  if (!(await echoed(SIZE)).success) throw new Error(`Cannot transfer over ${endpoint}`);
-  const seconds = (performance.now() - startMs) / 1000;
-  const cpuSeconds = (await serverCpuMs() - cpuBefore) / 1000;
-  return { megabits: SIZE * 8 / 1e6 / seconds, cpuSeconds };
+/** The peer, and the arguments of `ip` that run a program on the server's side. */
+interface Site {
+  readonly peer: Peer;
+  readonly inside: readonly string[];
 }
 
-async function measureOurs(peer: Peer, mode: TunnelMode): Promise<Figure> {
-  const tunnel = await startTunnel({
-    privateKey: server.privateKey,
-    port: 0,
-    address: SERVER_ADDRESS,
-    mode,
-    log: silentLogger,
-  });
+/** Starts an echo server, and measures sending data to it. `pids` are its further processes. */
+async function measure({ peer, inside }: Site, echo: string[], ...pids: number[]): Promise<Figure> {
+  const child = new Deno.Command("ip", { args: [...inside, ...echo], stdout: "piped" }).spawn();
+  const output = child.stdout.getReader();
+  const serverCpuMs = async (): Promise<number> =>
+    (await Promise.all([child.pid, ...pids].map((pid) => cpuMs(pid)))).reduce((a, b) => a + b);
+  const send = async (size: number): Promise<void> => {
+    const sender = peer.inside(...PEER_PROGRAM, "send", SERVER_ADDRESS, PORT, String(size));
+    const { success, stderr } = await sender.output();
+    if (!success) throw new Error(`Cannot send ${size} bytes: ${new TextDecoder().decode(stderr)}`);
+  };
   try {
-    await tunnel.peers.put("m", { publicKey: machine.publicKey, allowedIp: MACHINE_ADDRESS });
-    const listener = await tunnel.net.listen(PORT);
-    const serving = (async () => {
-      for await (const { stream } of listener) {
-        await echo(stream);
-        stream.close();
-      }
-    })();
-    const figure = await measure(peer, `${peer.hostAddress}:${tunnel.port}`, Deno.pid);
-    listener.close();
-    await serving;
-    return figure;
+    if ((await output.read()).done) throw new Error("The echo server has exited");
+    await peer.set("peer", server.publicKey, "remove");
+    const endpoint = ["endpoint", `${peer.hostAddress}:${UDP_PORT}`];
+    await peer.set("peer", server.publicKey, "allowed-ips", `${SERVER_ADDRESS}/128`, ...endpoint);
+    // The first exchange brings up the tunnel and warms the code.
+    await send(SIZE / 8);
+    const cpuBefore = await serverCpuMs();
+    const startMs = performance.now();
+    await send(SIZE);
+    const megabits = SIZE * 8 / 1000 / (performance.now() - startMs);
+    return { megabits, cpuSeconds: (await serverCpuMs() - cpuBefore) / 1000 };
   } finally {
-    await tunnel.close();
+    await Promise.all([output.cancel(), endChild(child)]);
   }
 }
 
-/** Measures a server that uses wireguard-go and kernel TCP, in this network namespace. */
-async function measureGo(peer: Peer, round: number): Promise<Figure> {
+function measureOurs(site: Site, checkout: string, mode: string): Promise<Figure> {
+  const program = [...DENO, `${ROOT}tests/bench/tunnel_echo.ts`, resolve(checkout), mode];
+  const tunnel = [server.privateKey, UDP_PORT, machine.publicKey, MACHINE_ADDRESS];
+  return measure(site, [...program, ...tunnel, PORT]);
+}
+
+/** Measures a server that uses wireguard-go and kernel TCP. */
+async function measureGo(site: Site, round: number): Promise<Figure> {
   // Use a new link name, because the previous round's link may still exist.
   const link = `btgo${round}`;
+  const within = (...args: string[]): Promise<void> => must("ip", ...site.inside, ...args);
+  await using daemon = await startWireguardGo(link, "ip", ...site.inside);
   const keyFile = await Deno.makeTempFile();
   await Deno.writeTextFile(keyFile, server.privateKey);
-  await using daemon = await startWireguardGo(link);
-  const echoing = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--config", CONFIG, PROGRAM, "echo", String(PORT)],
-    stdout: "piped",
-  }).spawn();
-  try {
-    const port = ["listen-port", String(UDP_PORT)];
-    await must("wg", "set", link, "private-key", keyFile, ...port);
-    const allowed = ["allowed-ips", `${MACHINE_ADDRESS}/128`];
-    await must("wg", "set", link, "peer", machine.publicKey, ...allowed);
-    await must("ip", "addr", "add", `${SERVER_ADDRESS}/64`, "dev", link, "nodad");
-    await must("ip", "link", "set", link, "mtu", "1280", "up");
-    const output = echoing.stdout.getReader();
-    await output.read();
-    output.releaseLock();
-    return await measure(peer, `${peer.hostAddress}:${UDP_PORT}`, daemon.pid, echoing.pid);
-  } finally {
-    await Promise.all([echoing.stdout.cancel(), endChild(echoing)]);
-    await Deno.remove(keyFile);
+  await within("wg", "set", link, "private-key", keyFile, "listen-port", UDP_PORT)
+    .finally(() => Deno.remove(keyFile));
+  await within("wg", "set", link, "peer", machine.publicKey, "allowed-ips", MACHINE_ADDRESS);
+  await within("ip", "addr", "add", `${SERVER_ADDRESS}/64`, "dev", link, "nodad");
+  await within("ip", "link", "set", link, "mtu", "1280", "up");
+  return await measure(site, [...PEER_PROGRAM, "echo", PORT], daemon.pid);
+}
+
+async function compare(site: Site): Promise<void> {
+  const go: Figure[] = [];
+  const checkouts = Object.entries({ "": ROOT, ...BASELINE ? { "baseline, ": BASELINE } : {} });
+  const ours = checkouts.flatMap(([label, checkout]) =>
+    ["user", "tun"].map((mode) => ({ label, checkout, mode, figures: [] as Figure[] }))
+  );
+  for (let round = 0; round < ROUNDS; round++) {
+    go.push(await measureGo(site, round));
+    for (const it of ours) it.figures.push(await measureOurs(site, it.checkout, it.mode));
+  }
+  const rate = (figures: readonly Figure[]): number => median(figures.map((it) => it.megabits));
+  const cpu = (figures: readonly Figure[]): number =>
+    median(figures.map((it) => it.cpuSeconds)) * 1024 ** 3 / SIZE;
+  const peer = "wireguard-go";
+  for (const { label, mode, figures } of ours) {
+    const name = `${label}mode ${mode}`;
+    report(`${name}, each way`, rate(figures), "Mbit/s", { peer, peerValue: rate(go) });
+    report(`${name}, CPU of a GiB`, cpu(figures), "s", { peer, peerValue: cpu(go) });
   }
 }
 
@@ -125,20 +124,8 @@ if (!isPossible) {
   console.error(`Cannot compare${note}`);
   Deno.exit(1);
 }
-await withPeer(machine, async (peer) => {
-  const go: Figure[] = [];
-  const user: Figure[] = [];
-  const tun: Figure[] = [];
-  for (let round = 0; round < ROUNDS; round++) {
-    go.push(await measureGo(peer, round));
-    user.push(await measureOurs(peer, "user"));
-    tun.push(await measureOurs(peer, "tun"));
-  }
-  const rate = (figures: readonly Figure[]): number => median(figures.map((it) => it.megabits));
-  const cpu = (figures: readonly Figure[]): number =>
-    median(figures.map((it) => it.cpuSeconds)) * 1024 ** 3 / SIZE;
-  for (const [name, figures] of [["mode user", user], ["mode tun", tun]] as const) {
-    report(`${name}, each way`, rate(figures), "Mbit/s", { peer: PEER, peerValue: rate(go) });
-    report(`${name}, CPU of a GiB`, cpu(figures), "s", { peer: PEER, peerValue: cpu(go) });
-  }
-});
+await withPeer(
+  machine,
+  (peer) =>
+    withServerNamespace(peer, (_, name) => compare({ peer, inside: ["netns", "exec", name] })),
+);
