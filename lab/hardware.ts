@@ -27,7 +27,19 @@ export interface Hardware {
   readonly memoryMib: number;
   readonly cores: number;
   readonly disks: readonly DiskHardware[];
+  /** Has the two processors, PCI devices, links and routes of a physical server. */
+  readonly isBareMetal?: boolean;
 }
+
+/** A two-socket server with 16 memory modules and eight disks. */
+export const BARE_METAL: Partial<Hardware> = {
+  isBareMetal: true,
+  memoryMib: 65_536,
+  disks: Array.from(
+    { length: 8 },
+    (_, at) => ({ name: `nvme${at}n1`, sizeBytes: 960e9, transport: "nvme" }),
+  ),
+};
 
 /** 50 GiB, the same disk size as in the public Talos emulator. */
 const DISK_BYTES = 50 * 2 ** 30;

@@ -8,7 +8,7 @@
 
 import type { Logger } from "../../base/log.ts";
 import { clustersOf, decodeMemory, EMPTY_SAVED_FLEET, encodeMemory } from "./memory.ts";
-import { hardwareOf } from "../hardware.ts";
+import { type Hardware, hardwareOf } from "../hardware.ts";
 import type { RealKubernetes } from "../kubernetes/real/programs.ts";
 import { type EmulatedMachine, type MachineView, startMachine } from "../machine.ts";
 import type { MachineOptions } from "../machine_options.ts";
@@ -31,6 +31,8 @@ export interface FleetOptions extends
     | "bindUdp"
   > {
   readonly count: number;
+  /** Replaces parts of every machine's hardware. */
+  readonly hardware?: Partial<Hardware>;
   /** Fleets of the same seed have the same UUIDs; `lab` when absent. */
   readonly seed?: string;
   /** The result of {@linkcode Fleet.memory} from an earlier run. */
@@ -68,7 +70,7 @@ export function startFleet(
   for (const [id, members] of clusters) world.cluster(id).etcd.restore(members);
   const changed = createSignal();
   const machines = Array.from({ length: count }, (_, index) => {
-    const hardware = hardwareOf(seed, index + 1);
+    const hardware = hardwareOf(seed, index + 1, machine.hardware);
     const disk = disks.get(hardware.uuid);
     const started = startMachine({
       ...machine,

@@ -26,6 +26,7 @@ import type { DiskHardware } from "../hardware.ts";
 import { systemNameOf } from "../images/alt_orchestra.ts";
 import { readSchematic } from "../images/schematic.ts";
 import { isRecentTalos } from "../versions.ts";
+import { publishBareMetal } from "./bare_metal.ts";
 import { publishSystemDisk } from "./volumes.ts";
 import type { Boot } from "../boot/boot.ts";
 import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE, publishMeta } from "../boot/status.ts";
@@ -36,6 +37,7 @@ const MODULE_MIB = 4096;
 /** Writes the description of a machine into its resources. */
 export function publishInventory(boot: Boot): void {
   publishHardware(boot);
+  if (boot.core.hardware.isBareMetal) publishBareMetal(boot);
   publishDisks(boot);
   publishSystem(boot);
   publishExtensions(boot);
@@ -62,23 +64,25 @@ function publishHardware(boot: Boot): void {
       wakeUpType: "Power Switch",
     }),
   );
-  boot.resources.put(
-    "Processors.hardware.talos.dev",
-    "CPU-0",
-    ProcessorSpecSchema,
-    create(ProcessorSpecSchema, {
-      socket: "CPU 0",
-      manufacturer: hardware.manufacturer,
-      productName: "Lab processor",
-      maxSpeed: 2600,
-      bootSpeed: 2600,
-      // Populated and enabled, as SMBIOS writes it.
-      status: 65,
-      coreCount: hardware.cores,
-      coreEnabled: hardware.cores,
-      threadCount: hardware.cores,
-    }),
-  );
+  for (const socket of hardware.isBareMetal ? [0, 1] : [0]) {
+    boot.resources.put(
+      "Processors.hardware.talos.dev",
+      `CPU-${socket}`,
+      ProcessorSpecSchema,
+      create(ProcessorSpecSchema, {
+        socket: `CPU ${socket}`,
+        manufacturer: hardware.manufacturer,
+        productName: "Lab processor",
+        maxSpeed: 2600,
+        bootSpeed: 2600,
+        // Populated and enabled, as SMBIOS writes it.
+        status: 65,
+        coreCount: hardware.cores,
+        coreEnabled: hardware.cores,
+        threadCount: hardware.cores,
+      }),
+    );
+  }
   for (let index = 0, left = hardware.memoryMib; left > 0; index++, left -= MODULE_MIB) {
     boot.resources.put(
       "MemoryModules.hardware.talos.dev",
