@@ -6,7 +6,8 @@
  * Usage: `fleet_bench.ts [SIZE…]`. Each size runs with a new compiled server on SQLite. A size is a
  * number of machines; `1000+4000` adds them in steps; `100:15` creates 15 clusters of them. The
  * emulated machines run in other processes, with real tunnels and sessions. `20:3x500` copies the
- * state of such a fleet 500 times, and simulates the connections.
+ * state of such a fleet 500 times, and simulates the connections. `docs/internals/benchmarks.md`
+ * has the method and the variables.
  *
  * @module
  */
@@ -14,6 +15,7 @@
 import { writeFile } from "node:fs/promises";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
+import { BARE_METAL, type Hardware } from "../../lab/hardware.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
@@ -21,10 +23,9 @@ import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
 import { writeExecutable } from "../support/program.ts";
-import { cpuMs, residentKib, sized } from "./figures.ts";
+import { cpuMs, median, residentKib, sized } from "./figures.ts";
 import {
   countCopyWrites,
   createCluster,
@@ -34,7 +35,8 @@ import {
   untilAllHave,
   untilNamed,
 } from "./fleet_client.ts";
-import { measureMembers } from "./fleet_members.ts";
+import { BASELINE, createLauncher, type Launcher } from "./fleet_launcher.ts";
+import { measureMembers } from "./fleet_restarts.ts";
 import type { SimulationFigures } from "./fleet_simulation.ts";
 import {
   cpuOf,
@@ -43,16 +45,20 @@ import {
   labOf,
   MACHINES_OF_A_PROCESS,
   measureIdle,
+  ROUNDS,
   secondsSince,
   settle,
   SETTLE_MS,
   show,
   type Site,
   until,
+  untilQuiet,
 } from "./fleet_site.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 
 const SIZES = sized(["100", "1000+4000", "20:3x500"], ["20", "7:1x5"]);
+
+const HAS_IDLE_PHASES = Deno.env.get("BATUTA_BENCH_IDLE") !== "0";
 
 /** The time limit for the default sizes, in ms. Results up to that point are kept. */
 const USUAL_MS = 520_000;
@@ -79,7 +85,11 @@ const IS_WATCHED: Goal = { type: KubernetesStatus, holds: () => true };
 /**
  * Starts processes for more machines. The returned function boots them and waits until they join.
  */
-async function prepareJoin(site: Site, added: number): Promise<() => Promise<unknown>> {
+async function prepareJoin(
+  site: Site,
+  added: number,
+  hardware: Partial<Hardware> = {},
+): Promise<() => Promise<unknown>> {
   const { kernelArgs } = site.server;
   const orders: { readonly lab: LineProcess; readonly count: number; readonly seed: string }[] = [];
   for (const total = site.machines + added; site.machines < total;) {
@@ -90,7 +100,7 @@ async function prepareJoin(site: Site, added: number): Promise<() => Promise<unk
   }
   await Promise.all(orders.map(({ lab }) => lab.ask({ kernelArgs, count: 0 })));
   const powerOn = async (): Promise<void> => {
-    for (const { lab, count, seed } of orders) await lab.ask({ kernelArgs, count, seed });
+    for (const { lab, count, seed } of orders) await lab.ask({ kernelArgs, count, seed, hardware });
   };
   return () => Promise.all([powerOn(), until(site, READY), until(site, HAS_TOKEN)]);
 }
@@ -132,8 +142,7 @@ async function measureRestart(site: Site): Promise<void> {
     peer: "emulated machines",
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
-  await inTime(site, Promise.all(labs.map((lab) => lab.ask({ watched: CACHED_TYPES.length }))));
-  show(`${name}: deferred resources read`, secondsSince(startMs), "s");
+  show(`${name}: CPU until the server is quiet`, await untilQuiet(site) / 1000, "s");
   // Checks that no machine is missing. Listing them all is not part of the measured restart.
   await until(site, READY);
   const again = await countCopyWrites(server.state) - renamed.length;
@@ -185,14 +194,55 @@ async function measureReal(site: Site, { steps }: Size): Promise<() => Promise<v
     beforeKib = peakKib;
   }
   await measureRestart(site);
-  if (site.machines < RESTING_MACHINES) return () => Promise.resolve();
+  if (!HAS_IDLE_PHASES || site.machines < RESTING_MACHINES) return () => Promise.resolve();
   return async () => {
     await settle(site);
     await measureIdle(site, `${site.machines} machines`);
   };
 }
 
+/** The growth of the peak RSS per machine of the last step, in KB. */
+async function burstOf(program: string, steps: readonly number[], shared: Shared): Promise<number> {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await openSite(cleanup, program, shared);
+  let [beforeKib, peakKib] = [0, await residentKib(site.server.pid, "VmHWM")];
+  for (const added of steps) {
+    await (await prepareJoin(site, added, BARE_METAL))();
+    [beforeKib, peakKib] = [peakKib, await residentKib(site.server.pid, "VmHWM")];
+  }
+  const kb = (peakKib - beforeKib) * 1.024 / (steps.at(-1) ?? NaN);
+  console.error(`  peak RSS from ${beforeKib >> 10} to ${peakKib >> 10} MiB: ${Math.round(kb)} KB`);
+  return kb;
+}
+
+async function measureBursts(launcher: Launcher, { steps }: Size, shared: Shared): Promise<void> {
+  const of = async (release: "baseline" | "current"): Promise<number> => {
+    await launcher.select(release);
+    const rounds = [];
+    while (rounds.length < ROUNDS) rounds.push(await burstOf(launcher.path, steps, shared));
+    return median(rounds);
+  };
+  const own = await of("current");
+  const peer = BASELINE ? { peer: "baseline", peerValue: await of("baseline") } : undefined;
+  show(`${steps.join("+")} bare-metal machines: peak RSS per added machine`, own, "KB", peer);
+}
+
+type Shared = Pick<Site, "signal" | "emptyKib">;
+
+async function openSite(
+  cleanup: AsyncDisposableStack,
+  program: string,
+  shared: Shared,
+): Promise<Site> {
+  const server = cleanup.use(await startServerProcess({ program }));
+  logUnexpectedExit(server);
+  const site: Site = { ...shared, server, labs: [], machines: 0 };
+  cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
+  return site;
+}
+
 interface Size {
+  readonly isBareMetal: boolean;
   readonly steps: readonly number[];
   readonly clusters: number;
   /** 0 for a fleet that is not simulated. */
@@ -200,18 +250,23 @@ interface Size {
 }
 
 function parseSize(size: string): Size {
-  if (!/^[1-9]\d*(?:(?:\+[1-9]\d*)*|:\d+)(?:x[1-9]\d{0,3})?$/.test(size)) {
+  if (!/^[1-9]\d*(?:\+[1-9]\d*)*(?:-metal|(?::\d+)?(?:x[1-9]\d{0,3})?)$/.test(size)) {
     throw new Error(
-      `"${size}" is not a valid size: use 1000, 1000+4000, 100:15 for clusters, or 20:3x500`,
+      `"${size}" is not a valid size: use 1000, 1000+4000, 100+400-metal, 100:15 for clusters, or 20:3x500`,
     );
   }
-  const [fleet = "", times = "0"] = size.split("x");
+  const [fleet = "", times = "0"] = size.replace("-metal", "").split("x");
   const [machines = "", clusters = "0"] = fleet.split(":");
-  if (Number(clusters) > Number(machines)) {
+  const steps = machines.split("+").map(Number);
+  if (Number(clusters) > steps.reduce((sum, added) => sum + added)) {
     throw new Error(`"${size}" has more clusters than machines: write the machines first`);
   }
-  const steps = machines.split("+").map(Number);
-  return { steps, clusters: Number(clusters), times: Number(times) };
+  return {
+    steps,
+    clusters: Number(clusters),
+    times: Number(times),
+    isBareMetal: size.endsWith("-metal"),
+  };
 }
 
 /** Measures the idle RSS of a server without machines, in KiB. */
@@ -235,8 +290,8 @@ async function measureEmpty(server: ServerProcess): Promise<number> {
 
 async function measure(
   sizes: readonly Size[],
-  program: string,
-  { signal, emptyKib }: Pick<Site, "signal" | "emptyKib">,
+  launcher: Launcher,
+  shared: Shared,
 ): Promise<void> {
   let before: Promise<unknown> = Promise.resolve();
   await using waiting = new AsyncDisposableStack();
@@ -244,15 +299,19 @@ async function measure(
   for (const size of sizes) {
     // Idle measurements and simulations count CPU time and bytes, so they can run concurrently.
     if (size.times === 0) await before;
+    if (size.isBareMetal) {
+      await measureBursts(launcher, size, shared);
+      continue;
+    }
     const hasMembers = size.clusters > 0 && size.times === 0;
     await using cleanup = new AsyncDisposableStack();
-    const server = cleanup.use(await startServerProcess({ program }));
-    logUnexpectedExit(server);
-    const site: Site = { server, labs: [], signal, emptyKib, machines: 0 };
-    cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
+    await launcher.select(hasMembers ? "baseline" : "current");
+    const site = await openSite(cleanup, launcher.path, shared);
     if (hasMembers) {
+      const rest = await measureMembers(site, launcher, size);
+      if (!HAS_IDLE_PHASES) continue;
       // These fleets idle together at the end, which saves minutes.
-      memberRests.push(await measureMembers(site, size.steps[0] ?? 0, size.clusters));
+      memberRests.push(rest);
       waiting.use(cleanup.move());
       continue;
     }
@@ -280,8 +339,12 @@ if (import.meta.main) {
   const own = `${program}.empty`;
   await writeFile(own, await Deno.readFile(program), { mode: 0o755, flush: true });
   cleanup.defer(() => Deno.remove(own));
-  const resting = measureEmpty(await startServerProcess({ program: own }));
-  await measure(sizes, program, { signal, emptyKib: resting }).catch((error) => {
+  const resting = HAS_IDLE_PHASES
+    ? measureEmpty(await startServerProcess({ program: own }))
+    : Promise.resolve(NaN);
+  const launcher = createLauncher(program);
+  cleanup.defer(() => Deno.remove(launcher.path));
+  await measure(sizes, launcher, { signal, emptyKib: resting }).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(
       `Time limit reached; pass sizes as arguments to run longer: ${formatError(error)}`,

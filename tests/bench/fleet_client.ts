@@ -134,3 +134,23 @@ export async function createCluster(
     }
   }
 }
+
+/** The IDs that met any of the goals in a change between the server's start and the signal. */
+export async function findEver(
+  state: State,
+  goals: readonly Goal[],
+  signal: AbortSignal,
+): Promise<Set<string>> {
+  const ids = new Set<string>();
+  await Promise.all(goals.map(async ({ type, holds }) => {
+    for await (const events of await state.watchKind(type, { tailEvents: 4096, signal })) {
+      for (const { type: change, resource, error } of events) {
+        if (change === "errored") {
+          throw new Error(`The watch of ${type.type} was cut off: ${error}`);
+        }
+        if (change === "updated" && holds(resource)) ids.add(resource.metadata.id);
+      }
+    }
+  }));
+  return ids;
+}

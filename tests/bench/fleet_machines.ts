@@ -10,6 +10,7 @@ import { systemClock } from "../../base/clock.ts";
 import { nextTick } from "../../base/tick.ts";
 import { type FleetOptions, startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
+import { preferNativeCipher } from "../../link/wireguard/cipher.ts";
 import { createSockets } from "./fleet_sockets.ts";
 import { serveLines } from "./line_process.ts";
 
@@ -28,9 +29,7 @@ type MachinesRequest =
   | { readonly crash: readonly string[] }
   | { readonly reboot: readonly string[] }
   /** Returns how often the machines were called with these methods. */
-  | { readonly calls: readonly string[] }
-  /** Waits until each machine has received this many watch requests since the last rename. */
-  | { readonly watched: number };
+  | { readonly calls: readonly string[] };
 
 const machines: EmulatedMachine[] = [];
 
@@ -56,24 +55,11 @@ async function powerOn(options: FleetOptions): Promise<void> {
   }
 }
 
-function watchesOf({ calls }: EmulatedMachine): number {
-  return calls.get("State/Watch") ?? 0;
-}
-
-let watchesBefore: readonly number[] = [];
-
-/** Renames every 50th machine, and counts watches from here on; returns the renamed ones. */
+/** Renames every 50th machine; returns the renamed ones. */
 function change(hostname: string): string[] {
-  watchesBefore = machines.map(watchesOf);
   const renamed = machines.filter((_, index) => index % 50 === 0);
   for (const machine of renamed) machine.rename(hostname);
   return renamed.map(({ uuid }) => uuid);
-}
-
-async function untilWatched(kinds: number): Promise<void> {
-  const isWatched = (machine: EmulatedMachine, index: number): boolean =>
-    watchesOf(machine) - (watchesBefore[index] ?? 0) >= kinds;
-  while (!machines.every(isWatched)) await systemClock.sleep(100);
 }
 
 function select(uuids: readonly string[]): EmulatedMachine[] {
@@ -88,6 +74,7 @@ function countCalls(methods: readonly string[]): number {
 if (import.meta.main) {
   // Capturing a stack trace would cost more than the error reply that a machine sends.
   Error.stackTraceLimit = 0;
+  preferNativeCipher();
   const bindUdp = createSockets();
   await serveLines(async (line) => {
     const request = line as MachinesRequest;
@@ -98,7 +85,6 @@ if (import.meta.main) {
     }
     if ("reboot" in request) return select(request.reboot).forEach((one) => one.reboot());
     if ("calls" in request) return countCalls(request.calls);
-    if ("watched" in request) return await untilWatched(request.watched);
     return await powerOn({ ...request, bindAddress: "127.0.0.1", bindUdp });
   });
   Deno.exit();

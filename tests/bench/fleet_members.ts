@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Measures a fleet of cluster members: its creation, a restart of the server, and its idle cost. @module */
+/** Creates a fleet of cluster members, and waits for their statuses. @module */
 
-import { dirname, join } from "node:path";
 import { systemClock } from "../../base/clock.ts";
 import { findResource, findResources } from "../../cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
@@ -10,30 +9,9 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
-import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { cpuMs, residentKib, sized } from "./figures.ts";
-import {
-  createCluster,
-  type Goal,
-  logUnexpectedExit,
-  untilAll,
-  untilNamed,
-} from "./fleet_client.ts";
-import {
-  askLabs,
-  cpuOf,
-  HAS_SESSION,
-  inTime,
-  labOf,
-  measureIdle,
-  secondsSince,
-  settle,
-  show,
-  showProgress,
-  type Site,
-} from "./fleet_site.ts";
-import { measureSampling } from "./fleet_usage.ts";
+import { createCluster, type Goal, untilAll } from "./fleet_client.ts";
+import { HAS_SESSION, inTime, labOf, showProgress, type Site } from "./fleet_site.ts";
 
 /** The relative sizes of ten clusters in a row. With 50 machines on average, they have 10 to 120. */
 const SIZE_MIX = [1, 8, 2, 12, 4, 1, 10, 2, 6, 4];
@@ -52,11 +30,8 @@ const STEP_MS = 600_000;
 
 const POLL_MS = 500;
 
-/** The machines of smaller fleets are sampled too rarely to measure the cost of a sample. */
-const SAMPLED_MACHINES = sized(1_000, 0);
-
 /** The UUIDs of each cluster's machines, control planes first, by the cluster's name. */
-type Clusters = ReadonlyMap<string, readonly string[]>;
+export type Clusters = ReadonlyMap<string, readonly string[]>;
 
 /** Divides machines among clusters. Each gets at least one. */
 function sizesOf(machines: number, clusters: number): number[] {
@@ -72,7 +47,7 @@ function sizesOf(machines: number, clusters: number): number[] {
 }
 
 /** Runs a step with a time limit. If it fails, the error tells what the controllers wait for. */
-async function step(
+export async function step(
   site: Site,
   what: string,
   run: (signal: AbortSignal) => Promise<unknown>,
@@ -116,20 +91,22 @@ async function addCluster(site: Site, name: string, count: number): Promise<stri
   return ids;
 }
 
-/** Creates clusters of mixed sizes. */
+/** Creates clusters of mixed sizes. Returns them with those that exist already. */
 export async function createMembers(
   site: Site,
   machines: number,
   count: number,
+  existing: Clusters = new Map(),
 ): Promise<Clusters> {
-  const clusters = new Map<string, readonly string[]>();
+  const clusters = new Map(existing);
   const [sizes, startMs] = [sizesOf(machines, count).entries(), performance.now()];
-  let ready = 0;
+  let ready = site.machines;
   using _ = showProgress(site, () => `${ready} members in ${clusters.size} clusters are ready`);
   await Promise.all(Array.from({ length: CLUSTERS_AT_ONCE }, async () => {
     for (const [number, size] of sizes) {
       if (performance.now() - startMs > CREATE_MS) return;
-      clusters.set(`c${number}`, await addCluster(site, `c${number}`, size));
+      const name = `c${existing.size + number}`;
+      clusters.set(name, await addCluster(site, name, size));
       ready += size;
     }
   }));
@@ -173,82 +150,14 @@ function goalsOf(clusters: Clusters, crashed: ReadonlySet<string>): [string, Goa
   ];
 }
 
-async function untilTrue(
+/** Waits until the statuses show these kubelets as crashed and all other members as ready. */
+export async function untilTrue(
   site: Site,
   clusters: Clusters,
   crashed: ReadonlySet<string>,
 ): Promise<void> {
   for (const [what, goal, count] of goalsOf(clusters, crashed)) {
-    const startMs = performance.now();
     using _ = showProgress(site, () => `waiting for ${what}`);
     await step(site, what, (signal) => untilAll(site.server.state, goal, count, signal));
-    console.error(`  ${what}: ${secondsSince(startMs).toFixed(1)} s more`);
   }
-}
-
-/**
- * Kills and starts the server. Statuses are stored, so only changes made meanwhile prove that they
- * are current: one worker of each cluster loses its kubelet, and every 50th machine is renamed.
- */
-async function measureRestart(site: Site, name: string, clusters: Clusters): Promise<void> {
-  const { server, labs } = site;
-  await server.end("SIGKILL");
-  const crash = [...clusters.values()].flatMap((ids) => ids.slice(3).slice(-1));
-  const rename = `renamed-${Date.now()}`;
-  const renamed = (await askLabs(site, { rename })).flat() as string[];
-  await askLabs(site, { crash });
-  const [labMs, startMs] = [await cpuOf(labs), performance.now()];
-  await server.start();
-  logUnexpectedExit(server);
-  show(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
-  await untilTrue(site, clusters, new Set(crash));
-  await step(site, "host names", (signal) => untilNamed(server.state, renamed, rename, signal));
-  show(`${name}: true statuses after SIGKILL`, secondsSince(startMs), "s");
-  show(`${name}: CPU until then`, await cpuMs(server.pid) / 1000, "s", {
-    peer: "emulated machines",
-    peerValue: (await cpuOf(labs) - labMs) / 1000,
-  });
-  using _ = showProgress(site, () => "waiting for deferred resources");
-  await askLabs(site, { watched: CACHED_TYPES.length });
-  show(`${name}: deferred resources read`, secondsSince(startMs), "s");
-  await askLabs(site, { reboot: crash });
-  await untilTrue(site, clusters, new Set());
-  show(`${name}: peak RSS after SIGKILL`, await residentKib(server.pid, "VmHWM") / 1024, "MiB");
-}
-
-/** The size of an SQLite database with its write-ahead log, in MiB. */
-async function sizeOnDisk({ server }: Site, file: string): Promise<number> {
-  const directory = dirname(server.configPath);
-  let bytes = 0;
-  for await (const { name } of Deno.readDir(directory)) {
-    if (name.startsWith(file)) bytes += (await Deno.stat(join(directory, name))).size;
-  }
-  return bytes / 2 ** 20;
-}
-
-/** Runs the timed measurements. Returns the idle measurement, which does not depend on timing. */
-export async function measureMembers(
-  site: Site,
-  machines: number,
-  count: number,
-): Promise<() => Promise<void>> {
-  const { server: { pid }, labs } = site;
-  const [serverMs, startMs] = [await cpuMs(pid), performance.now()];
-  const clusters = await createMembers(site, machines, count);
-  const name = `${site.machines} members of ${clusters.size} clusters`;
-  show(`${name}: joined and ready`, secondsSince(startMs), "s");
-  show(`${name}: CPU of that per member`, (await cpuMs(pid) - serverMs) / site.machines, "ms", {
-    peer: "emulated machine",
-    peerValue: await cpuOf(labs) / site.machines,
-  });
-  show(`${name}: peak RSS`, await residentKib(pid, "VmHWM") / 1024, "MiB");
-  show(`${name}: state on disk`, await sizeOnDisk(site, "state.sqlite"), "MiB");
-  show(`${name}: logs and events on disk`, await sizeOnDisk(site, "machines.sqlite"), "MiB");
-  await measureRestart(site, name, clusters);
-  return async () => {
-    await settle(site);
-    const idle = () => measureIdle(site, name);
-    if (site.machines < SAMPLED_MACHINES) await idle();
-    else await measureSampling(site, name, [...clusters.keys()], idle);
-  };
 }

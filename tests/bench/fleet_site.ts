@@ -38,6 +38,9 @@ const PROBED_MS = sized(15_000, 0);
 /** After a burst, event connections close and garbage is collected within this time. */
 export const SETTLE_MS = sized(45_000, 1_000);
 
+/** A repeated measurement is the median of this many. */
+export const ROUNDS = Number(Deno.env.get("BATUTA_BENCH_ROUNDS") ?? sized(3, 1));
+
 const PROGRESS_MS = 10_000;
 
 /** A session status is not stored, so it proves a connection to the running server. */
@@ -141,4 +144,23 @@ export async function measureIdle(site: Site, name: string): Promise<number> {
   const added = (kib - await site.emptyKib) * 1.024;
   show(`${name}: idle RSS per machine`, added / site.machines, "KB");
   return percent;
+}
+
+/**
+ * Waits until deferred work is done: for two seconds, the server has opened no watch on a machine,
+ * and has used little more CPU than an idle one. Returns its CPU time before those seconds, in ms.
+ */
+export async function untilQuiet(site: Site): Promise<number> {
+  using _ = showProgress(site, () => "waiting for deferred work");
+  const [windowMs, share] = [2_000, 0.1 + site.machines / 12_500];
+  const read = async () => ({
+    watches: (await askLabs(site, { calls: ["State/Watch"] })).join(),
+    ms: await cpuMs(site.server.pid),
+  });
+  for (let before = await read();;) {
+    await systemClock.sleep(windowMs, site.signal);
+    const now = await read();
+    if (now.watches === before.watches && now.ms - before.ms < share * windowMs) return before.ms;
+    before = now;
+  }
 }

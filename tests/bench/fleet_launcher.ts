@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Starts the server on a core of its own, from the current executable or an earlier one. @module */
+
+import { execFileSync } from "node:child_process";
+import { resolve } from "node:path";
+import { shellWord } from "../../base/shell.ts";
+
+/** The executable of an earlier release, which is measured with the same machines. */
+export const BASELINE: string | undefined = Deno.env.get("BATUTA_BENCH_BASELINE") || undefined;
+
+export interface Launcher {
+  /** The program to start as the server. */
+  readonly path: string;
+  /** Selects the executable of the next start. Without a baseline, it is always the current one. */
+  select(release: "baseline" | "current"): Promise<void>;
+}
+
+function allowedCores(): number[] {
+  const list = execFileSync("taskset", ["-cp", `${Deno.pid}`]).toString().split(":").at(-1) ?? "";
+  return list.split(",").flatMap((range) => {
+    const [first = 0, last = first] = range.split("-").map(Number);
+    return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  });
+}
+
+/** Reserves a core for the server, and moves this process and its future children to the others. */
+export function createLauncher(program: string): Launcher {
+  const [core, ...others] = allowedCores();
+  if (others.length > 0) execFileSync("taskset", ["-acp", others.join(), `${Deno.pid}`]);
+  const path = `${program}.sh`;
+  return {
+    path,
+    select: (release) => {
+      const executable = resolve(release === "baseline" ? BASELINE ?? program : program);
+      const script = `#!/bin/sh\nexec taskset -c ${core} ${shellWord(executable)} "$@"\n`;
+      return Deno.writeTextFile(path, script, { mode: 0o755 });
+    },
+  };
+}

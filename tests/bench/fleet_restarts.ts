@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Measures a fleet of cluster members: its creation, restarts of the server, and its idle cost. @module */
+
+import { dirname, join } from "node:path";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { cpuMs, median, residentKib, sized } from "./figures.ts";
+import { findEver, type Goal, logUnexpectedExit, untilNamed } from "./fleet_client.ts";
+import { BASELINE, type Launcher } from "./fleet_launcher.ts";
+import { type Clusters, createMembers, step, untilTrue } from "./fleet_members.ts";
+import {
+  askLabs,
+  cpuOf,
+  measureIdle,
+  ROUNDS,
+  secondsSince,
+  settle,
+  show,
+  type Site,
+  untilQuiet,
+} from "./fleet_site.ts";
+import { measureSampling } from "./fleet_usage.ts";
+
+/** The machines of smaller fleets are sampled too rarely to measure the cost of a sample. */
+const SAMPLED_MACHINES = sized(1_000, 0);
+
+const IS_DOWN: readonly Goal[] = [
+  { type: Machine, holds: (raw) => !raw.decode(Machine.schema).connected },
+  { type: ClusterMachineStatus, holds: (raw) => !raw.decode(ClusterMachineStatus.schema).ready },
+];
+
+const FIGURES = [
+  ["apiSeconds", "API ready after SIGKILL", "s"],
+  ["trueSeconds", "true statuses after SIGKILL", "s"],
+  ["trueMs", "CPU per member until statuses are true", "ms"],
+  ["quietMs", "CPU per member until the server is quiet", "ms"],
+  ["labMs", "CPU per emulated machine until statuses are true", "ms"],
+  ["peakMib", "peak RSS after SIGKILL", "MiB"],
+  ["down", "healthy machines reported as down, worst restart", ""],
+] as const;
+
+type Restart = Readonly<Record<typeof FIGURES[number][0], number>>;
+
+/**
+ * Kills and starts the server. Statuses are stored, so only changes made meanwhile prove that they
+ * are current: one worker of each cluster loses its kubelet, and every 50th machine is renamed.
+ */
+export async function restart(site: Site, clusters: Clusters): Promise<Restart> {
+  const { server, labs, machines } = site;
+  await server.end("SIGKILL");
+  const crash = [...clusters.values()].flatMap((ids) => ids.slice(3).slice(-1));
+  const rename = `renamed-${Date.now()}`;
+  const renamed = (await askLabs(site, { rename })).flat() as string[];
+  await askLabs(site, { crash });
+  const [labBeforeMs, startMs] = [await cpuOf(labs), performance.now()];
+  await server.start();
+  logUnexpectedExit(server);
+  const apiSeconds = secondsSince(startMs);
+  using cleanup = new DisposableStack();
+  const stop = cleanup.adopt(new AbortController(), (controller) => controller.abort());
+  const reported = findEver(server.state, IS_DOWN, stop.signal);
+  reported.catch(() => {});
+  await untilTrue(site, clusters, new Set(crash));
+  await step(site, "host names", (signal) => untilNamed(server.state, renamed, rename, signal));
+  const figures = {
+    apiSeconds,
+    trueSeconds: secondsSince(startMs),
+    trueMs: await cpuMs(server.pid) / machines,
+    labMs: (await cpuOf(labs) - labBeforeMs) / machines,
+    quietMs: await untilQuiet(site) / machines,
+    peakMib: await residentKib(server.pid, "VmHWM") / 1024,
+  };
+  stop.abort();
+  const seen = await reported;
+  if (!crash.every((id) => seen.has(id))) throw new Error("The watch missed a crashed kubelet");
+  const result = { ...figures, down: seen.size - crash.length };
+  console.error(`  ${FIGURES.map(([key]) => `${key} ${result[key].toFixed(1)}`).join(", ")}`);
+  await askLabs(site, { reboot: crash });
+  await untilTrue(site, clusters, new Set());
+  return result;
+}
+
+async function restartRounds(site: Site, clusters: Clusters): Promise<Restart[]> {
+  const rounds = [];
+  while (rounds.length < ROUNDS) rounds.push(await restart(site, clusters));
+  return rounds;
+}
+
+function showRestarts(name: string, own: readonly Restart[], baseline?: readonly Restart[]): void {
+  for (const [key, what, unit] of FIGURES) {
+    const of = (rounds: readonly Restart[]): number => {
+      const values = rounds.map((round) => round[key]);
+      return key === "down" ? Math.max(...values) : median(values);
+    };
+    show(
+      `${name}: ${what}`,
+      of(own),
+      unit,
+      baseline && { peer: "baseline", peerValue: of(baseline) },
+    );
+  }
+}
+
+/** The size of an SQLite database with its write-ahead log, in MiB. */
+async function sizeOnDisk({ server }: Site, file: string): Promise<number> {
+  const directory = dirname(server.configPath);
+  let bytes = 0;
+  for await (const { name } of Deno.readDir(directory)) {
+    if (name.startsWith(file)) bytes += (await Deno.stat(join(directory, name))).size;
+  }
+  return bytes / 2 ** 20;
+}
+
+function nameOf({ machines }: Site, clusters: Clusters): string {
+  return `${machines} members of ${clusters.size} clusters`;
+}
+
+async function measureCreation(site: Site, create: () => Promise<Clusters>): Promise<Clusters> {
+  const { server: { pid }, labs, machines: before } = site;
+  const [serverMs, labMs, startMs] = [await cpuMs(pid), await cpuOf(labs), performance.now()];
+  const clusters = await create();
+  const [name, added] = [nameOf(site, clusters), site.machines - before];
+  const who = before === 0 ? "" : `the last ${added} `;
+  show(`${name}: ${who}joined and ready`, secondsSince(startMs), "s");
+  show(`${name}: CPU of that per member`, (await cpuMs(pid) - serverMs) / added, "ms", {
+    peer: "emulated machine",
+    peerValue: (await cpuOf(labs) - labMs) / added,
+  });
+  show(`${name}: peak RSS`, await residentKib(pid, "VmHWM") / 1024, "MiB");
+  show(`${name}: state on disk`, await sizeOnDisk(site, "state.sqlite"), "MiB");
+  show(`${name}: logs and events on disk`, await sizeOnDisk(site, "machines.sqlite"), "MiB");
+  return clusters;
+}
+
+/**
+ * Grows a fleet in steps, and restarts the server after each. A baseline creates the first step and
+ * is then upgraded, because a release need not open a later one's state. Returns the idle
+ * measurement, which does not depend on timing.
+ */
+export async function measureMembers(
+  site: Site,
+  launcher: Launcher,
+  { steps, clusters: count }: { readonly steps: readonly number[]; readonly clusters: number },
+): Promise<() => Promise<void>> {
+  const total = steps.reduce((sum, added) => sum + added);
+  let clusters: Clusters = new Map();
+  for (const added of steps) {
+    const create = () =>
+      createMembers(site, added, Math.max(1, Math.round(count * added / total)), clusters);
+    let baseline: Restart[] | undefined;
+    if (BASELINE !== undefined && clusters.size === 0) {
+      clusters = await create();
+      console.error("Restarts of the baseline:");
+      baseline = await restartRounds(site, clusters);
+      await launcher.select("current");
+      console.error("The upgrade, which is not counted:");
+      await restart(site, clusters);
+    } else clusters = await measureCreation(site, create);
+    console.error("Restarts:");
+    showRestarts(nameOf(site, clusters), await restartRounds(site, clusters), baseline);
+  }
+  return async () => {
+    await settle(site);
+    const idle = () => measureIdle(site, nameOf(site, clusters));
+    if (site.machines < SAMPLED_MACHINES) await idle();
+    else await measureSampling(site, nameOf(site, clusters), [...clusters.keys()], idle);
+  };
+}
