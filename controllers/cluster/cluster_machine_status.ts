@@ -120,9 +120,14 @@ export function clusterMachineStatusController(
 
 /** For how long and since when the Talos API has been unreachable. */
 function silenceOf(
-  { live, current }: Pick<FactsOf<typeof INPUTS>, "live" | "current">,
+  facts: Pick<FactsOf<typeof INPUTS>, "live" | "current" | "machine" | "session">,
   nowMs: number,
 ) {
+  const { live, current } = facts;
+  // Otherwise every start of the server would write the status of every member twice.
+  if (current?.spec.ready && !current.spec.silentSince && !isObserved(facts)) {
+    return { silentMs: 0, silentSinceMs: undefined };
+  }
   const since = current?.spec.silentSince ? instantMs(current.spec.silentSince) : nowMs;
   return {
     silentMs: live === undefined ? Math.max(0, nowMs - since) : 0,
@@ -135,7 +140,7 @@ export function planClusterMachineStatus(
   clusterMachine: Resource<typeof ClusterMachine>,
   facts: ClusterMachineStatusFacts,
 ): Plan<typeof ClusterMachineStatus> {
-  const { machine, config, applied, identity, silentMs, silentSinceMs, live, current } = facts;
+  const { machine, config, applied, identity, silentMs, silentSinceMs, current } = facts;
   const isLeaving = clusterMachine.metadata.phase === "tearingDown";
   const health = healthOf(facts);
   const ready = health.isReady && !isLeaving;
@@ -180,7 +185,9 @@ export function planClusterMachineStatus(
     ...(health.reason === undefined || isLeaving ? {} : { waiting: health.reason }),
     ...(facts.apiFailure === undefined ? {} : { retryAfterMs: API_POLL_MS }),
     // No event marks the end of the grace period, so requeue for it.
-    ...(live === undefined && silentMs < SILENCE_MS ? { retryAfterMs: SILENCE_MS - silentMs } : {}),
+    ...(silentSinceMs !== undefined && silentMs < SILENCE_MS
+      ? { retryAfterMs: SILENCE_MS - silentMs }
+      : {}),
   };
 }
 

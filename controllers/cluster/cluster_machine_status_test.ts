@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../cosi/testing.ts";
+import { deepStrictEqual, fail, match, strictEqual } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";
@@ -15,6 +16,7 @@ import {
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_VOLUME_FAILURE,
   ANNOTATION_WAS_READY,
+  LABEL_CACHED_MACHINE,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -22,6 +24,7 @@ import { MachineStatusSnapshot } from "../../resources/machine/machine_status_sn
 import { TalosMachineStatus, TalosService } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import {
+  clusterMachineStatusController,
   type ClusterMachineStatusFacts,
   planClusterMachineStatus,
 } from "./cluster_machine_status.ts";
@@ -200,4 +203,26 @@ Deno.test("planClusterMachineStatus() publishes the removal step until the machi
   strictEqual(stepOf("tearingDown", { applied }), step);
   strictEqual(stepOf("tearingDown", { applied: undefined, current }), step);
   strictEqual(stepOf("running", { applied: undefined, current }), undefined);
+});
+
+Deno.test("a restart of the server does not write the status of a ready worker", async () => {
+  const kubernetes = { health: () => fail("a worker has no API server") };
+  await using engine = startHarness(
+    clusterMachineStatusController({ clock: systemClock, kubernetes }),
+  );
+  const status = async () => {
+    await engine.settled();
+    return await engine.find(ClusterMachineStatus, "m");
+  };
+  const labels = { [LABEL_CACHED_MACHINE]: "m" };
+  await engine.create(TalosMachineStatus, "m/machine", liveOf(EventStage.RUNNING), { labels });
+  await engine.create(Machine, "m", { connected: true });
+  await engine.create(TalosSessionStatus, "m", { connected: true });
+  await engine.create(ClusterMachine, "m", {});
+  const before = await status();
+  strictEqual(before?.spec.ready, true);
+  await engine.destroy(TalosSessionStatus, "m");
+  deepStrictEqual(await status(), before);
+  await engine.create(TalosSessionStatus, "m", { lastError: "timed out" });
+  strictEqual((await status())?.spec.silentSince !== undefined, true);
 });
