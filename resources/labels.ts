@@ -250,6 +250,8 @@ export const ANNOTATION_LAST_FAILURE = "batuta.altlinux.org/last-failure";
 
 /** On a MachineStatusSnapshot: the system volume that a booting machine cannot open, and why. @status */
 export const ANNOTATION_VOLUME_FAILURE = "batuta.altlinux.org/volume-failure";
+/** On the copy of a machine's Version: the boot whose resources are stored. @status */
+export const ANNOTATION_COPIED_BOOT = "batuta.altlinux.org/copied-boot";
 /** On a backup status: the time of the last handled request, in Unix ms. */
 export const ANNOTATION_BACKUP_REQUEST = "batuta.altlinux.org/backup-request";
 /** On a Link: the virtual address of a tunnel over gRPC; empty for UDP. */

@@ -20,6 +20,8 @@ import { readWatchEvents, type WatchEvent } from "./watch_events.ts";
 export interface CachedKind {
   readonly namespace: string;
   readonly type: string;
+  /** Selects the resources to report; all by default. */
+  readonly filter?: (resource: CachedResource) => boolean;
 }
 
 /** A Talos resource, with its spec in protobuf and YAML as the machine sent them. */
@@ -48,6 +50,7 @@ export type ReflectorEvent =
  * Handles a batch of events; the next batch waits until the promise settles.
  *
  * @param follow Adds resource types at any time; each is reported once the machine has listed it.
+ * It replaces the watch of a type that was listed before.
  */
 export type EventHandler = (
   events: readonly ReflectorEvent[],
@@ -121,8 +124,13 @@ class MachineWatches {
         `The machine has not listed ${this.#missingKinds} resource types within ${INITIAL_LIST_TIMEOUT_MS} ms`;
       this.end.reject(new CodedError("deadlineExceeded", text));
     }, INITIAL_LIST_TIMEOUT_MS);
+    const kept = this.#watches.filter((watch) => {
+      const isReplaced = kinds.some(({ type }) => type === watch.kind.type);
+      if (isReplaced) watch.stop();
+      return !isReplaced;
+    });
     const added = kinds.map((kind) => new KindWatch(this.#channel, kind, this));
-    this.#watches = this.#watches.concat(added);
+    this.#watches = kept.concat(added);
   };
 
   add(event: ReflectorEvent, call: Subscription): void {
@@ -143,7 +151,7 @@ class MachineWatches {
   async close(): Promise<void> {
     const watches = this.#watches ?? [];
     this.#watches = undefined;
-    for (const { call } of watches) call.cancel("cancelled", "The machine is no longer watched");
+    for (const watch of watches) watch.stop();
     clearTimeout(this.#deadline);
     await this.#taking;
   }
@@ -165,19 +173,25 @@ class MachineWatches {
 /** The watch of one resource type. */
 class KindWatch implements CallEvents {
   readonly call: Subscription;
-  readonly #kind: CachedKind;
+  readonly kind: CachedKind;
   readonly #machineWatches: MachineWatches;
   /** The initial list, until it is complete. */
   #bootstrap: CachedResource[] | undefined = [];
+  #isStopped = false;
 
   constructor(
     channel: Pick<Channel, "subscribe">,
     kind: CachedKind,
     machineWatches: MachineWatches,
   ) {
-    this.#kind = kind;
+    this.kind = kind;
     this.#machineWatches = machineWatches;
     this.call = channel.subscribe(WATCH_PATH, requestOf(kind), this);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.call.cancel("cancelled", "The resource type is no longer watched");
   }
 
   onMessage(message: Uint8Array): void {
@@ -191,7 +205,8 @@ class KindWatch implements CallEvents {
   }
 
   onEnd(error: CodedError | undefined): void {
-    const of = this.#kind;
+    if (this.#isStopped) return;
+    const of = this.kind;
     if (this.#bootstrap !== undefined && isUnknownKind(error)) {
       return this.#machineWatches.add({ kind: "absent", of }, this.call);
     }
@@ -201,7 +216,7 @@ class KindWatch implements CallEvents {
   }
 
   #onEvent(event: WatchEvent): void {
-    const of = this.#kind;
+    const of = this.kind;
     const resources = this.#bootstrap;
     if (event.type === EventType.ERRORED) throw brokenWatch(of, event);
     if (event.type === EventType.BOOTSTRAPPED && resources !== undefined) {
@@ -258,5 +273,5 @@ function reflectorEvent(of: CachedKind, event: WatchEvent): ReflectorEvent | und
   if (type !== EventType.CREATED && type !== EventType.UPDATED) return undefined;
   // Use the requested type and namespace, not those that the machine reports.
   const resource = { namespace: of.namespace, type: of.type, id, protoSpec, yamlSpec };
-  return { kind: "put", resource };
+  return of.filter?.(resource) === false ? { kind: "gone", of, id } : { kind: "put", resource };
 }

@@ -11,7 +11,7 @@ import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Change, Kind, Metadata, Ref } from "../resource.ts";
 import type { StateCore } from "../state/core.ts";
 import type { RawResource } from "../state/raw_resource.ts";
-import type { ResourceDraft } from "../state/state.ts";
+import type { ResourceDraft, Selection } from "../state/state.ts";
 
 /** The operation that a client requests. */
 export type AccessVerb = "get" | "list" | "watch" | "create" | "update" | "teardown" | "destroy";
@@ -35,6 +35,8 @@ export interface AccessPolicy {
   complete?(draft: ResourceDraft, caller: Caller): ResourceDraft;
   /** Asynchronous work that must finish before a type is read. Usually none. */
   settle?(type: string, id?: string): Promise<void> | undefined;
+  /** Brings the selected resources into the state, for a kind that is only kept on request. */
+  load?(query: AccessTarget & Selection): Promise<void> | undefined;
   /** Filters the resources that an authorized caller sees. By default, all are visible. */
   filterOf?(kind: Kind, caller: Caller): ((metadata: Metadata) => boolean) | undefined;
   /** The form of a stored resource in the reply to a Get. By default, the stored form. */

@@ -114,7 +114,7 @@ class Handlers {
   get(request: Uint8Array, context: CallContext): Uint8Array | Promise<Uint8Array> {
     const ref = this.#readRef(request);
     this.#policy?.check("get", ref, context);
-    const settling = this.#policy?.settle?.(ref.type, ref.id);
+    const settling = this.#policy?.settle?.(ref.type, ref.id) ?? this.#policy?.load?.(ref);
     if (settling === undefined) return this.#get(ref, context);
     return settling.then(() => {
       // The resource may have moved to another owner or cluster in the meantime.
@@ -137,7 +137,7 @@ class Handlers {
     const query = readListRequest(request);
     checkNames(query, this.#nameLimits);
     this.#policy?.check("list", query, context);
-    const settling = this.#policy?.settle?.(query.type);
+    const settling = this.#policy?.settle?.(query.type) ?? this.#policy?.load?.(query);
     if (settling !== undefined) await settling;
     // Spread concurrent list requests over several ticks.
     const before = longLoops.pause();
@@ -267,7 +267,7 @@ class Handlers {
     this.#policy?.check("watch", query, context);
     const release = this.#countWatch(context);
     try {
-      const settling = this.#policy?.settle?.(query.type);
+      const settling = this.#policy?.settle?.(query.type) ?? this.#policy?.load?.(query);
       if (settling !== undefined) await settling;
       const isVisible = this.#policy?.filterOf?.(query, context);
       const watcher = await this.#open(this.#stateOf(query, context), query);

@@ -17,30 +17,35 @@ import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Selection, WriteOptions } from "../../cosi/state/state.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
-import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { ANNOTATION_COPIED_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
-import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
+import { TalosMachineStatus, TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import type { CachedResource, ReflectorEvent } from "../../talos/reflector.ts";
-import { newMetadata, selectionOf } from "../../cosi/typed.ts";
+import { listResources, newMetadata, selectionOf } from "../../cosi/typed.ts";
 
 /** The owner of all copies. The name is stored, so changing it requires a migration. */
 const OWNER = "talos.Mirror";
 
 /** Writes copies. */
 export interface CachedCopies {
-  /** @param askVersion Called for a machine that has no Version resource. */
+  /**
+   * @param askVersion Called for a machine that has no Version resource.
+   * @param boot Is recorded if the events are the first lists of this boot.
+   */
   apply(
     machine: string,
     events: readonly ReflectorEvent[],
     askVersion: () => Promise<TalosVersionReply>,
+    boot?: string,
   ): Promise<void>;
-  /** Whether a machine has copies of a type. */
-  has(machine: string, type: string): boolean;
+  /** Whether this boot was copied after it had published everything, and was not about to end. */
+  hasBoot(machine: string, boot: string): boolean;
   removeMachine(machine: string): Promise<void>;
 }
 
@@ -53,7 +58,7 @@ export function createCachedCopies(state: StateCore): CachedCopies {
   // deleted at any time.
   const slab = new Slab();
   return {
-    apply: async (machine, events, askVersion) => {
+    apply: async (machine, events, askVersion, boot) => {
       const version = events.some(lacksVersion) ? versionResource(await askVersion()) : undefined;
       const labels = { [LABEL_CACHED_MACHINE]: machine };
       const ofMachine = selectionOf(labels);
@@ -65,12 +70,20 @@ export function createCachedCopies(state: StateCore): CachedCopies {
       const isFirst = events.some(({ kind }) => kind === "snapshot");
       const options = isFirst ? { owner: OWNER, slab } : { owner: OWNER };
       const writes: Promise<unknown>[] = [];
+      // The version is written last, so that no crash leaves the boot recorded without its copies.
+      const versions = wanted.get(TalosVersion.type);
+      if (versions && wanted.delete(TalosVersion.type)) wanted.set(TalosVersion.type, versions);
       for (const [type, copies] of wanted) {
         for (const [id, resource] of copies) {
           const ref = { namespace: TALOS_CACHE_NAMESPACE, type, id: copyId(machine, id) };
-          const write = resource === undefined
-            ? remove(ref)
-            : putCopy(state, ref, labels, resource, options);
+          const write = resource === undefined ? remove(ref) : putCopy(
+            state,
+            ref,
+            labels,
+            resource,
+            options,
+            copies === versions ? boot : undefined,
+          );
           if (write !== undefined) writes.push(write);
         }
       }
@@ -80,8 +93,13 @@ export function createCachedCopies(state: StateCore): CachedCopies {
       await Promise.allSettled(writes);
       await Promise.all(writes);
     },
-    has: (machine, type) =>
-      copiesOf(type, selectionOf({ [LABEL_CACHED_MACHINE]: machine })).length > 0,
+    hasBoot: (machine, boot) => {
+      const labels = { [LABEL_CACHED_MACHINE]: machine };
+      const [version] = copiesOf(TalosVersion.type, selectionOf(labels));
+      const stage = listResources(state, TalosMachineStatus, labels)[0]?.spec.stage;
+      return version?.metadata.annotations[ANNOTATION_COPIED_BOOT] === boot &&
+        (stage === Stage.MACHINE_STAGE_RUNNING || stage === Stage.MACHINE_STAGE_MAINTENANCE);
+    },
     removeMachine: async (machine) => {
       const ofMachine = selectionOf({ [LABEL_CACHED_MACHINE]: machine });
       await Promise.all(
@@ -137,14 +155,20 @@ function putCopy(
   labels: Readonly<Record<string, string>>,
   { protoSpec, yamlSpec }: CachedResource,
   options: WriteOptions,
+  boot: string | undefined,
 ): Promise<unknown> | undefined {
   const stored = state.peek(ref);
+  const isNewBoot = boot !== undefined &&
+    boot !== stored?.metadata.annotations[ANNOTATION_COPIED_BOOT];
+  const mark = isNewBoot && { annotations: { [ANNOTATION_COPIED_BOOT]: boot } };
   if (stored === undefined) {
-    const metadata = { ...newMetadata(ref, ref.id), labels };
+    const metadata = { ...newMetadata(ref, ref.id), labels, ...mark };
     return state.create({ metadata, protoSpec, yamlSpec }, options);
   }
-  if (isSameBytes(stored.protoSpec, protoSpec) && stored.yamlSpec === yamlSpec) return undefined;
-  return state.update({ metadata: stored.metadata, protoSpec, yamlSpec }, { owner: OWNER });
+  const isSame = isSameBytes(stored.protoSpec, protoSpec) && stored.yamlSpec === yamlSpec;
+  if (isSame && !isNewBoot) return undefined;
+  const metadata = { ...stored.metadata, ...mark };
+  return state.update({ metadata, protoSpec, yamlSpec }, { owner: OWNER });
 }
 
 async function removeCopy(state: StateCore, ref: Ref): Promise<void> {

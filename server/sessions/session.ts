@@ -6,14 +6,12 @@
  * @module
  */
 
-import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import type { readTalosVersion } from "../../talos/api.ts";
 import { type CachedKind, reflectMachine } from "../../talos/reflector.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { CachedCopies } from "./copies.ts";
-import { canWait } from "./kinds.ts";
-import type { SessionStartLimiter } from "./starts.ts";
+import { defaultWatchOf, isDropped } from "./kinds.ts";
 
 /** The dependencies of {@linkcode followSession}. */
 export interface SessionParts {
@@ -23,24 +21,19 @@ export interface SessionParts {
     readonly kinds: readonly CachedKind[];
   };
   readonly copies: CachedCopies;
-  readonly starts: SessionStartLimiter;
-  /** This process saw an earlier boot of the machine, so its hardware may have changed. */
-  readonly isNewBoot: boolean;
+  /** An earlier process has stored the copies of this boot. */
+  readonly isBootStored: boolean;
+  /** Whether a client has asked for this machine's resources of a type. */
+  readonly isRequested: (type: string) => boolean;
   readonly signal: AbortSignal;
 }
 
-const NONE: readonly CachedKind[] = [];
-
-/** The kinds that are deferred until no other machine waits for its session. */
-function kindsForLater(
-  { machineId, credentials }: TalosTarget,
-  { options, copies, starts, isNewBoot }: SessionParts,
-): readonly CachedKind[] {
-  if (isNewBoot || !starts.isBusy() || !copies.has(machineId, TalosVersion.type)) return NONE;
-  const isMember = credentials !== undefined;
-  return options.kinds.filter((kind) =>
-    canWait(kind, { isMember, hasCopies: () => copies.has(machineId, kind.type) })
-  );
+/** A session whose first copies are written. */
+export interface CopiedSession {
+  readonly isAuthenticated: boolean;
+  readonly architecture: string;
+  /** Watches the types that were requested since. Resolves when they are copied, or at the end. */
+  readonly copyRequested: () => Promise<unknown>;
 }
 
 /**
@@ -50,46 +43,51 @@ function kindsForLater(
  */
 export async function followSession(
   target: TalosTarget,
-  parts: SessionParts,
-  onCopied: (told: { readonly isAuthenticated: boolean; readonly architecture: string }) => void,
+  { options: { sessions, askVersion, kinds }, copies, isBootStored, isRequested, signal }:
+    SessionParts,
+  onCopied: (session: CopiedSession) => void,
 ): Promise<void> {
-  const { options: { sessions, askVersion, kinds }, copies, starts, signal } = parts;
   const session = sessions.open(target);
   const ask = () => askVersion(session, { signal });
-  let later = kindsForLater(target, parts);
-  const first = later.length === 0 ? kinds : kinds.filter((kind) => !later.includes(kind));
-  let missing = first.length;
-  let isOver = false;
-  let endTurn: (() => void) | undefined;
+  let unrequested = kinds.filter(({ type }) => !isRequested(type));
+  const first = kinds.flatMap((kind) =>
+    unrequested.includes(kind) ? defaultWatchOf(kind, isBootStored) ?? [] : kind
+  );
+  const listing = new Map<string, PromiseWithResolvers<void>>();
+  const requester = (follow: (kinds: readonly CachedKind[]) => void) => (): Promise<unknown> => {
+    const added = unrequested.filter(({ type }) => isRequested(type));
+    unrequested = unrequested.filter((kind) => !added.includes(kind));
+    for (const { type } of added) listing.set(type, Promise.withResolvers());
+    follow(added);
+    return Promise.all(listing.values().map(({ promise }) => promise));
+  };
+  let isFirst = true;
   try {
-    // In a reconnect storm the request is sent with the watches, which saves a round trip.
-    let early = later.length === 0 ? undefined : session.channel.connect().then(ask);
-    early?.catch(() => {});
     await reflectMachine(session.channel, first, async (events, follow) => {
       if (signal.aborted) return;
-      const listed = events.filter(({ kind }) => kind === "snapshot" || kind === "absent").length;
-      missing -= listed;
-      if (listed === 0 || missing > 0) return await copies.apply(target.machineId, events, ask);
+      if (!isFirst) {
+        await copies.apply(target.machineId, events, ask);
+        for (const event of events) {
+          if (event.kind !== "put" && event.kind !== "gone") listing.get(event.of.type)?.resolve();
+        }
+        return;
+      }
+      isFirst = false;
       // After a large message, TLS keeps a 28 KB buffer until a short message follows.
-      const version = early ?? ask();
-      early = undefined;
+      const version = ask();
       // No resource has the architecture. It stays empty if the Version call fails.
       const told = version.then(({ arch }) => arch, () => "");
-      await copies.apply(target.machineId, events, () => version);
+      const dropped = unrequested.filter(isDropped).map((of) => ({ kind: "absent", of } as const));
+      await copies.apply(target.machineId, [...dropped, ...events], () => version, target.boot);
       const architecture = await told;
-      if (endTurn !== undefined) return endTurn();
       if (signal.aborted) return;
-      onCopied({ isAuthenticated: session.isAuthenticated(), architecture });
-      if (later.length === 0) return;
-      void starts.begin(signal, { isLater: true }).then((end) => {
-        if (isOver) return end();
-        [endTurn, missing] = [end, later.length];
-        follow(later);
-        later = NONE;
-      });
+      const copyRequested = requester(follow);
+      // A client may have asked while the first lists were on their way.
+      void copyRequested();
+      onCopied({ isAuthenticated: session.isAuthenticated(), architecture, copyRequested });
     }, signal);
   } finally {
-    isOver = true;
-    endTurn?.();
+    unrequested = [];
+    for (const { resolve } of listing.values()) resolve();
   }
 }

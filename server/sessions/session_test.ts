@@ -1,166 +1,178 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { Secret } from "../../base/redact.ts";
-import { nextTick } from "../../base/tick.ts";
-import { openState } from "../../cosi/state/core.ts";
+import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../base/errors.ts";
+import { silentLogger } from "../../base/log.ts";
+import { virtualClock } from "../../base/testing_clock.ts";
+import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
+import type { Kind } from "../../cosi/resource.ts";
+import { createState, type StateCore } from "../../cosi/state/core.ts";
+import type { Selection } from "../../cosi/state/state.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { putResource, selectionOf } from "../../cosi/typed.ts";
 import {
   EventType,
   WatchRequestSchema,
   WatchResponseSchema,
 } from "../../proto/gen/cosi/resource_pb.ts";
-import { TalosEtcdMember } from "../../resources/talos_cache/cluster.ts";
-import { TalosProcessor } from "../../resources/talos_cache/hardware.ts";
-import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
-import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { TalosMember } from "../../resources/talos_cache/cluster.ts";
+import { TalosPCIDevice, TalosProcessor } from "../../resources/talos_cache/hardware.ts";
+import { TalosHostnameStatus } from "../../resources/talos_cache/network.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import type { Channel } from "../../rpc/channel.ts";
+import type { CallEvents } from "../../rpc/grpc/client_call.ts";
 import { MachineClients } from "../../talos/session.ts";
-import type { TalosTarget } from "../../talos/target.ts";
-import { createCachedCopies } from "./copies.ts";
 import { CACHED_KINDS } from "./kinds.ts";
-import { followSession } from "./session.ts";
+import { createTalosCache } from "./talos_cache.ts";
 
-const FREE: TalosTarget = { machineId: "m", address: "fdae::2", boot: "boot" };
-const MEMBER = { ...FREE, credentials: { ca: "", crt: "", key: new Secret("") } };
+/** Specs by ID. */
+type Specs = Readonly<Record<string, Uint8Array>>;
 
-/** IDs by type. */
-type Holdings = Readonly<Record<string, string>>;
+const EMPTY = new Uint8Array();
 
-const BEFORE = { [TalosVersion.type]: "version", [TalosProcessor.type]: "old" };
-const NOW = { [TalosVersion.type]: "version", [TalosProcessor.type]: "new" };
-
-const LATER_OF_A_MEMBER = [
-  "BootIDs",
-  "ImageFactorySchematics",
-  "Infos",
-  "Members",
-  "MemoryModules",
-  "NodeStatuses",
-  "PCIDevices",
-  "Processors",
-  "ResolverStatuses",
-  "SystemInformations",
-];
-
-/** Follows a machine that has `NOW`, of which the state has `stored`, until it counts as copied. */
-async function follow(
-  target: TalosTarget,
-  stored: Holdings,
-  isBusy: boolean,
-  isNewBoot = false,
-) {
-  const state = await openState({ store: openMemoryStore() });
-  const copies = createCachedCopies(state);
-  const version = () => Promise.resolve({ tag: "v1.12.10", arch: "amd64", platform: "metal" });
-  const puts = Object.entries(stored).map(([type, id]) => ({
-    kind: "put" as const,
-    resource: { namespace: "", type, id, protoSpec: new Uint8Array(), yamlSpec: "" },
-  }));
-  await copies.apply("m", puts, version);
-  const asked: string[] = [];
-  /** For each call of the version, whether the machine had answered a watch by then. */
-  const versions: boolean[] = [];
-  let hasAnswered = false;
-  const askVersion = () => {
-    versions.push(hasAnswered);
-    return version();
-  };
-  const channel: Pick<Channel, "connect" | "subscribe"> = {
-    connect: () => Promise.resolve(),
-    subscribe: (_path, request, events) => {
-      const { type } = fromBinary(WatchRequestSchema, request);
-      asked.push(type);
-      const id = NOW[type as keyof typeof NOW];
-      const event = [
-        ...id === undefined ? [] : [{ resource: { metadata: { id } } }],
-        { eventType: EventType.BOOTSTRAPPED },
-      ];
-      const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { event }));
-      queueMicrotask(() => {
-        hasAnswered = true;
-        events.onMessage(message);
-      });
-      return { pause: () => {}, resume: () => {}, cancel: () => {} };
-    },
-  };
-  let opened = 0;
-  const sessions = {
-    open: () => {
-      opened++;
-      return new MachineClients(channel as Channel, () => false);
-    },
-  };
-  const turn = Promise.withResolvers<() => void>();
-  const turnEnded = Promise.withResolvers<void>();
-  const stop = new AbortController();
-  const copied = Promise.withResolvers<void>();
-  const ended = followSession(target, {
-    options: { sessions, askVersion, kinds: CACHED_KINDS },
-    copies,
-    starts: { isBusy: () => isBusy, begin: () => turn.promise },
-    isNewBoot,
-    signal: stop.signal,
-  }, () => copied.resolve());
-  await Promise.race([copied.promise, ended]);
-  await nextTick();
+/** The resources of a machine by type. The name tells which reading a copy comes from. */
+function resourcesOf(name: string, stage = Stage.MACHINE_STAGE_RUNNING): Record<string, Specs> {
+  const [pci, status] = [TalosPCIDevice.schema, TalosMachineStatus.schema];
+  const device = (classId: string) => toBinary(pci, create(pci, { classId }));
   return {
-    asked,
-    versions,
-    opened: () => opened,
-    waiting: () => CACHED_KINDS.map(({ type }) => type).filter((type) => !asked.includes(type)),
-    idsOf: (type: string) =>
-      state.snapshot({ namespace: TALOS_CACHE_NAMESPACE, type }).map(({ metadata }) => metadata.id),
-    /** Grants the session its slot, and resolves when the slot is released. */
-    giveTurn: () => {
-      turn.resolve(turnEnded.resolve);
-      return turnEnded.promise;
-    },
-    end: () => {
-      stop.abort();
-      return ended;
-    },
-    [Symbol.asyncDispose]: async () => {
-      stop.abort();
-      await ended;
-      await state.close();
-    },
+    [TalosMachineStatus.type]: { machine: toBinary(status, create(status, { stage })) },
+    [TalosPCIDevice.type]: { bridge: device("0x06"), gpu: device("0x03") },
+    [TalosProcessor.type]: { [name]: EMPTY },
+    [TalosHostnameStatus.type]: { [name]: EMPTY },
+    [TalosMember.type]: { [name]: EMPTY },
   };
 }
 
-Deno.test("in a reconnect storm a known machine's hardware is refreshed after all others", async () => {
-  await using machine = await follow(MEMBER, BEFORE, true);
-  deepStrictEqual(machine.waiting().map((type) => type.split(".")[0]).sort(), LATER_OF_A_MEMBER);
-  deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/old"]);
-  deepStrictEqual(machine.versions, [false], "the version is asked for with the watches");
-  await machine.giveTurn();
-  deepStrictEqual(machine.versions, [false, true]);
-  deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/new"]);
-  deepStrictEqual([machine.waiting(), machine.asked.length], [[], CACHED_KINDS.length]);
+function messageOf(specs: Specs, ...last: { eventType: EventType }[]): Uint8Array {
+  const puts = Object.entries(specs)
+    .map(([id, protoSpec]) => ({ resource: { metadata: { id }, spec: { protoSpec } } }));
+  return toBinary(WatchResponseSchema, create(WatchResponseSchema, { event: [...puts, ...last] }));
+}
+
+function emptyState(): StateCore {
+  return createState({ store: openMemoryStore() }, []);
+}
+
+/** The cache of one server process, whose machines all have these resources. */
+function start(state: StateCore, resources: Record<string, Specs>) {
+  const clock = virtualClock(0);
+  const watches = new Map<string, CallEvents>();
+  const hanging = new Set<string>();
+  let opened = 0;
+  const channelOf = (machine: string): Pick<Channel, "connect" | "subscribe"> => ({
+    connect: () => Promise.resolve(),
+    subscribe: (_path, request, events) => {
+      const { type } = fromBinary(WatchRequestSchema, request);
+      watches.set(`${machine} ${type}`, events);
+      const list = messageOf(resources[type] ?? {}, { eventType: EventType.BOOTSTRAPPED });
+      if (!hanging.has(machine)) queueMicrotask(() => events.onMessage(list));
+      const cancel = () => events.onEnd(new CodedError("cancelled", "cancelled"));
+      return { pause: () => {}, resume: () => {}, cancel };
+    },
+  });
+  const cache = createTalosCache({
+    state,
+    sessions: {
+      open: ({ machineId }) => {
+        opened++;
+        return new MachineClients(channelOf(machineId) as Channel, () => false);
+      },
+      openDedicated: () => fail("the cache shares the machine's session"),
+      close: () => {},
+      closeAll: () => {},
+    },
+    askVersion: () => Promise.resolve({ tag: "v1.12.10", arch: "amd64", platform: "metal" }),
+    kinds: CACHED_KINDS,
+    clock,
+    log: silentLogger,
+  });
+  const settle = () => clock.until(clock.sleep(5_000));
+  const stored = (kind: Kind) => state.snapshot(kind).map(({ metadata }) => metadata.id);
+  const follow = (machineId: string, boot = "boot") =>
+    cache.follow({ machineId, address: "fdae::2", boot });
+  return {
+    ...{ clock, hanging, watches, settle, stored, follow },
+    opened: () => opened,
+    connect: async (id: string, boot?: string) => {
+      await putResource(state, Machine, { id, spec: { connected: true } });
+      follow(id, boot);
+      await settle();
+    },
+    /** All copies of the kind at the moment when a client's read is answered. */
+    read: (query: AccessTarget & Selection) =>
+      clock.until(Promise.resolve(cache.request(query)).then(() => stored(query))),
+    [Symbol.asyncDispose]: cache.close,
+  };
+}
+
+async function restarted(stage?: Stage) {
+  const state = emptyState();
+  await using before = start(state, resourcesOf("old", stage));
+  await before.connect("m");
+  await before.read(TalosMember);
+  return start(state, resourcesOf("new"));
+}
+
+Deno.test("after a restart, only what can change within a boot is read again", async () => {
+  await using server = await restarted();
+  await server.connect("m");
+  deepStrictEqual(
+    [TalosHostnameStatus, TalosProcessor, TalosPCIDevice, TalosMember].map(server.stored),
+    [["m/new"], ["m/old"], ["m/gpu"], []],
+  );
+});
+
+Deno.test("another boot, an unfinished boot and a second session are read whole", async () => {
+  await using rebooted = await restarted();
+  await rebooted.connect("m", "next boot");
+  await using early = await restarted(Stage.MACHINE_STAGE_BOOTING);
+  await early.connect("m");
+  await using broken = await restarted();
+  await broken.connect("m");
+  broken.watches.get(`m ${TalosHostnameStatus.type}`)?.onEnd(undefined);
+  await broken.settle();
+  for (const { stored } of [rebooted, early, broken]) {
+    deepStrictEqual(stored(TalosProcessor), ["m/new"]);
+  }
+});
+
+Deno.test("members are copied from the machines that a client names, and stay current", async () => {
+  await using server = start(emptyState(), resourcesOf("x"));
+  for (const id of ["a", "b", "c"]) await server.connect(id);
+  deepStrictEqual(server.stored(TalosMember), []);
+  deepStrictEqual(await server.read({ ...TalosMember, id: "unknown/x" }), []);
+  deepStrictEqual(await server.read({ ...TalosMember, id: "a/x" }), ["a/x"]);
+  const ofB = selectionOf({ [LABEL_CACHED_MACHINE]: "b" });
+  deepStrictEqual(await server.read({ ...TalosMember, ...ofB }), ["a/x", "b/x"]);
+  deepStrictEqual(await server.read(TalosMember), ["a/x", "b/x", "c/x"]);
+  server.watches.get(`a ${TalosMember.type}`)?.onMessage(messageOf({ y: EMPTY }));
+  await server.connect("b", "next boot");
+  await server.connect("d");
+  deepStrictEqual(server.stored(TalosMember), ["a/x", "a/y", "b/x", "c/x", "d/x"]);
+});
+
+Deno.test("a client gets the chipset's PCI devices too, over the same session", async () => {
+  await using server = start(emptyState(), resourcesOf("x"));
+  await server.connect("m");
+  deepStrictEqual(server.stored(TalosPCIDevice), ["m/gpu"]);
+  deepStrictEqual(await server.read(TalosPCIDevice), ["m/bridge", "m/gpu"]);
   // Reopening the session with its original credentials would end a session with newer ones.
-  strictEqual(machine.opened(), 1);
+  strictEqual(server.opened(), 1);
 });
 
-Deno.test("nothing is deferred without a queue, for an unknown machine, or after a reboot", async () => {
-  await using alone = await follow(FREE, BEFORE, false);
-  deepStrictEqual([alone.waiting(), alone.versions], [[], [true]]);
-  await using unknown = await follow(FREE, {}, true);
-  deepStrictEqual(unknown.waiting(), []);
-  await using rebooted = await follow(FREE, BEFORE, true, true);
-  deepStrictEqual(rebooted.waiting(), []);
+Deno.test("a read right after a restart waits for the machine's session", async () => {
+  await using server = await restarted();
+  server.clock.at(3_000, () => server.follow("m"));
+  deepStrictEqual(await server.read(TalosMember), ["m/new"]);
 });
 
-Deno.test("member-only kinds are deferred on a free machine, unless stale copies remain", async () => {
-  await using free = await follow(FREE, BEFORE, true);
-  strictEqual(free.waiting().includes(TalosEtcdMember.type), true);
-  await using former = await follow(FREE, { ...BEFORE, [TalosEtcdMember.type]: "local" }, true);
-  deepStrictEqual(former.idsOf(TalosEtcdMember.type), []);
-});
-
-Deno.test("an ended session releases its low-priority slot unused", async () => {
-  await using machine = await follow(MEMBER, BEFORE, true);
-  await machine.end();
-  await machine.giveTurn();
-  strictEqual(machine.waiting().length, LATER_OF_A_MEMBER.length);
+Deno.test("a machine that hangs does not keep the others from a client", async () => {
+  await using server = start(emptyState(), resourcesOf("x"));
+  for (const id of ["a", "b"]) await server.connect(id);
+  server.hanging.add("a");
+  deepStrictEqual(await server.read(TalosMember), ["b/x"]);
 });

@@ -13,19 +13,15 @@ import type { Clock } from "../../base/clock.ts";
 
 export interface StartsOptions {
   readonly atOnce: number;
-  /** With this many concurrent starts, low-priority starts wait. */
+  /** This many concurrent starts count as busy. */
   readonly burst: number;
   /** After this time a start no longer counts, so that unreachable machines do not block others. */
   readonly timeoutMs: number;
-  /** The longest time that a low-priority start yields to others. */
-  readonly laterMs: number;
   readonly clock: Clock;
 }
 
 /** The place of a start in the queue. */
 export interface StartOrder {
-  /** Gives the start low priority. */
-  readonly isLater?: boolean;
   /**
    * Identifies the machine's cluster. The waiting starts of a cluster run together, so that its
    * status is complete early, and is computed a few times instead of once for each member.
@@ -40,60 +36,50 @@ export interface SessionStartLimiter {
    * releases the slot.
    */
   begin(signal: AbortSignal, order?: StartOrder): Promise<() => void>;
-  /** Whether a normal start is waiting, or a burst of normal starts is running. */
+  /** Whether a start is waiting, or a burst of starts is running. */
   isBusy(): boolean;
 }
 
 /** Creates an empty queue. */
 export function createSessionStartLimiter(
-  { atOnce, burst, timeoutMs, laterMs, clock }: StartsOptions,
+  { atOnce, burst, timeoutMs, clock }: StartsOptions,
 ): SessionStartLimiter {
-  const [first, later] = [new StartQueue(), new StartQueue()];
+  const waiting = new StartQueue();
   let running = 0;
-  let runningFirst = 0;
   // On a busy thread more starts may not have been requested yet; a burst indicates them.
-  const isBusy = (): boolean => !first.isEmpty || runningFirst >= burst;
-  const serve = (waiting: StartQueue, untilMs = Infinity): void => {
-    for (const { wake, sinceMs } of waiting.inOrder()) {
-      if (running >= atOnce || sinceMs > untilMs) return;
-      wake();
-    }
-  };
-  const take = (isLater: boolean): () => void => {
+  const isBusy = (): boolean => !waiting.isEmpty || running >= burst;
+  const take = (): () => void => {
     running++;
-    if (!isLater) runningFirst++;
     let turn: AbortController | undefined = new AbortController();
     void clock.sleep(timeoutMs, turn.signal).then(() => {
       turn = undefined;
       running--;
-      if (!isLater) runningFirst--;
-      serve(later, clock.nowMs() - laterMs);
-      serve(first);
-      if (!isBusy()) serve(later);
+      for (const wake of waiting.inOrder()) {
+        if (running >= atOnce) return;
+        wake();
+      }
     });
     return () => turn?.abort("the turn is over");
   };
   return {
     isBusy,
-    begin: (signal, { isLater = false, group } = {}) =>
+    begin: (signal, { group } = {}) =>
       new Promise((resolve) => {
         let leave: (() => void) | undefined = undefined;
         const wake = (): void => {
           leave?.();
           signal.removeEventListener("abort", wake);
-          resolve(signal.aborted ? () => {} : take(isLater));
+          resolve(signal.aborted ? () => {} : take());
         };
-        if (signal.aborted || running < atOnce && !(isLater && isBusy())) return wake();
-        leave = (isLater ? later : first).add({ wake, sinceMs: clock.nowMs() }, group);
+        if (signal.aborted || running < atOnce) return wake();
+        leave = waiting.add(wake, group);
         signal.addEventListener("abort", wake);
       }),
   };
 }
 
-interface WaitingStart {
-  readonly wake: () => void;
-  readonly sinceMs: number;
-}
+/** Lets a start proceed. */
+type WaitingStart = () => void;
 
 /** A FIFO queue of batches. A start joins the batch of its group, unless that is being served. */
 class StartQueue {

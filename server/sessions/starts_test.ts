@@ -10,7 +10,6 @@ Deno.test("a start waits until another has ended or has taken too long", async (
     atOnce: 1,
     burst: 2,
     timeoutMs: 1_000,
-    laterMs: 60_000,
     clock,
   });
   const { signal } = new AbortController();
@@ -24,67 +23,28 @@ Deno.test("a start waits until another has ended or has taken too long", async (
   deepStrictEqual(await clock.until(Promise.all(times)), [100, 50, 1_100, 2_100]);
 });
 
-Deno.test("a low-priority start goes after all others, and causes no burst", async () => {
-  const clock = virtualClock(0);
-  const starts = createSessionStartLimiter({
-    atOnce: 1,
-    burst: 2,
-    timeoutMs: 1_000,
-    laterMs: 60_000,
-    clock,
-  });
-  const { signal } = new AbortController();
-  await starts.begin(signal);
-  const later = starts.begin(signal, { isLater: true }).then(() => clock.nowMs());
-  strictEqual(starts.isBusy(), false);
-  const first = starts.begin(signal).then(() => clock.nowMs());
-  strictEqual(starts.isBusy(), true);
-  deepStrictEqual(await clock.until(Promise.all([first, later])), [1_000, 2_000]);
-});
-
-Deno.test("a low-priority start does not starve in an endless burst", async () => {
-  const clock = virtualClock(0);
-  const starts = createSessionStartLimiter({
-    atOnce: 1,
-    burst: 2,
-    timeoutMs: 1_000,
-    laterMs: 2_500,
-    clock,
-  });
-  const { signal } = new AbortController();
-  await starts.begin(signal);
-  const later = starts.begin(signal, { isLater: true }).then(() => clock.nowMs());
-  const burst = Array.from({ length: 9 }, () => starts.begin(signal));
-  strictEqual(await clock.until(later), 3_000);
-  await clock.until(Promise.all(burst));
-});
-
 Deno.test("many running starts are a burst, although none waits", async () => {
   const clock = virtualClock(0);
   const starts = createSessionStartLimiter({
     atOnce: 9,
     burst: 2,
     timeoutMs: 1_000,
-    laterMs: 60_000,
     clock,
   });
   const { signal } = new AbortController();
   await starts.begin(signal);
-  await starts.begin(signal, { isLater: true });
   strictEqual(starts.isBusy(), false);
   clock.at(100, await starts.begin(signal));
   clock.at(200, await starts.begin(signal));
   strictEqual(starts.isBusy(), true);
-  strictEqual(
-    await clock.until(starts.begin(signal, { isLater: true }).then(() => clock.nowMs())),
-    200,
-  );
+  await clock.until(clock.sleep(300));
+  strictEqual(starts.isBusy(), false);
 });
 
 /** A limiter with one slot, which is taken. Each start ends after 1,000 ms. */
 async function startOneByOne() {
   const clock = virtualClock(0);
-  const limits = { atOnce: 1, burst: 2, timeoutMs: 1_000, laterMs: 60_000 };
+  const limits = { atOnce: 1, burst: 2, timeoutMs: 1_000 };
   const starts = createSessionStartLimiter({ ...limits, clock });
   const { signal } = new AbortController();
   await starts.begin(signal);

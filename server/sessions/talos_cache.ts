@@ -22,7 +22,8 @@ import type { readTalosVersion } from "../../talos/api.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import { canReuseSession, hasSameCredentials, type TalosTarget } from "../../talos/target.ts";
 import { createCachedCopies } from "./copies.ts";
-import { followSession } from "./session.ts";
+import { type CopyRequests, createCopyRequests } from "./requests.ts";
+import { type CopiedSession, followSession } from "./session.ts";
 import { createSessionStartLimiter, type SessionStartLimiter } from "./starts.ts";
 
 export interface TalosCacheOptions {
@@ -36,7 +37,8 @@ export interface TalosCacheOptions {
 }
 
 /** The cache as the controllers and the server see it. */
-export interface TalosCache extends TalosCachePort, SessionHealthPort {
+export interface TalosCache
+  extends TalosCachePort, SessionHealthPort, Pick<CopyRequests, "request"> {
   /** Whether sessions wait for their turn to start, or many are starting. */
   readonly isBusy: () => boolean;
   close(): Promise<void>;
@@ -45,13 +47,16 @@ export interface TalosCache extends TalosCachePort, SessionHealthPort {
 interface Following {
   /** Renewed credentials take effect with the next connection. */
   target: TalosTarget;
-  readonly isNewBoot: boolean;
+  /** Holds until the first session of this process has connected. */
+  isBootStored: boolean;
+  /** That of the last session that connected. */
+  copyRequested?: CopiedSession["copyRequested"] | undefined;
   readonly stop: AbortController;
   ended: Promise<void>;
 }
 
 /** A session needs five round trips to start. At 100 ms each, this concurrency fills one core. */
-const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000, laterMs: 120_000 };
+const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
@@ -68,6 +73,12 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
   const copies = createCachedCopies(options.state);
   const health = createHealthBoard();
   const starts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
+  const requests = createCopyRequests({
+    ...options,
+    isObserved: (id) => health.get(id)?.reconnecting === false,
+    copyRequested: (id) => following.get(id)?.copyRequested?.(),
+  });
+  const parts = { options, copies, health, starts, requests };
   const end = (machineId: string): Promise<void> => {
     const entry = following.get(machineId);
     if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
@@ -96,16 +107,16 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
       }
       const before = end(target.machineId);
       const last = health.get(target.machineId);
-      const isNewBoot = (last?.boot ?? target.boot) !== target.boot;
+      const isBootStored = last === undefined && copies.hasBoot(target.machineId, target.boot);
       // A missing entry means the same, and triggers no controller when thousands reconnect after a
       // restart.
       if (last !== undefined) {
         health.put(target.machineId, { ...unknownOf(target), reconnecting: last.reconnecting });
       }
       const stop = new AbortController();
-      const entry: Following = { target, isNewBoot, stop, ended: Promise.resolve() };
+      const entry: Following = { target, isBootStored, stop, ended: Promise.resolve() };
       // Wait for the old session to end, so that it cannot write after the new one has started.
-      entry.ended = before.then(() => followMachine(entry, options, copies, health, starts));
+      entry.ended = before.then(() => followMachine(entry, parts));
       following.set(target.machineId, entry);
     },
     pause: (machineId) => {
@@ -120,38 +131,45 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
       health.remove(machineId);
     },
     isBusy: starts.isBusy,
+    request: requests.request,
     observe: ({ signal }) => health.observe(signal),
     close: async () => {
+      requests.close();
       await Promise.all([...following.keys()].map(stopFollowing));
     },
   };
 }
 
-type Copies = ReturnType<typeof createCachedCopies>;
-type HealthBoard = ReturnType<typeof createHealthBoard>;
+interface CacheParts {
+  readonly options: TalosCacheOptions;
+  readonly copies: ReturnType<typeof createCachedCopies>;
+  readonly health: ReturnType<typeof createHealthBoard>;
+  readonly starts: SessionStartLimiter;
+  readonly requests: CopyRequests;
+}
 
 async function followMachine(
   following: Following,
-  options: TalosCacheOptions,
-  copies: Copies,
-  health: HealthBoard,
-  starts: SessionStartLimiter,
+  { options, copies, health, starts, requests }: CacheParts,
 ): Promise<void> {
   const { clock, log } = options;
-  const { isNewBoot, stop: { signal } } = following;
+  const { stop: { signal } } = following;
   let firstMs: number | undefined;
   for (let attempt = 1; !signal.aborted; attempt++) {
     const endStart = await starts.begin(signal, { group: following.target.credentials?.ca });
-    const { target } = following;
+    const { target, isBootStored } = following;
     const { machineId } = target;
     firstMs ??= clock.nowMs();
     const isEarly = Math.abs(clock.nowMs() - firstMs) < TUNNEL_RETURN_MS;
     try {
       signal.throwIfAborted();
-      await followSession(target, { options, copies, starts, isNewBoot, signal }, (told) => {
+      const isRequested = (type: string): boolean => requests.has(type, machineId);
+      const parts = { options, copies, isBootStored, isRequested, signal };
+      await followSession(target, parts, ({ copyRequested, ...told }) => {
         attempt = 0;
         endStart();
-        // The copies are now up to date, except for the deferred kinds.
+        following.isBootStored = false;
+        following.copyRequested = copyRequested;
         health.put(machineId, { ...unknownOf(target), connected: true, ...told });
       });
     } catch (error) {

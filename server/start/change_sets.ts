@@ -34,7 +34,7 @@ export function openWritePath(
   context: Context,
   authorizer: Authorizer,
   state: StateCore,
-  { logs, talos }: MachineChannel,
+  { logs, talos, talosCache }: MachineChannel,
   { api: kubernetes }: { readonly api: KubernetesApi },
   isIdle: () => boolean,
 ) {
@@ -44,7 +44,10 @@ export function openWritePath(
   const { history, book, ...recorded } = startHistory(context, { ...parts, logs, decompress });
   const factory = context.offlineFactory ?? connectImageFactory(config.imageFactory);
   const fresh = withFreshStatuses(recorded.policy, { ...parts, isIdle });
-  const policy = withExtensionLists(fresh, { ...context, ...parts, factory });
+  const policy = {
+    ...withExtensionLists(fresh, { ...context, ...parts, factory }),
+    load: talosCache.request,
+  };
   const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {

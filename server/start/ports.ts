@@ -198,7 +198,7 @@ export async function serveApi(
         ...accountHandlers({ ...common, maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime }),
         ...auditLogHandlers({ authorizer, audit, clock: systemClock }),
         ...mediaHandlers({ ...common, factory, config }),
-        ...supportBundleHandlers(authorizer, { ...checks, sessions, logs, audit, config }),
+        ...supportBundleHandlers(authorizer, { ...checks, sessions, logs, audit, config, policy }),
         ...validationHandlers(),
         ...joinTokenHandlers({ ...common, policy }),
         ...schematicHandlers(factory),

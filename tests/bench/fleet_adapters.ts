@@ -49,6 +49,7 @@ export function simulateMachines(state: StateView): MachineChannel {
     follow,
     observe: () => health,
     isBusy: () => false,
+    request: () => undefined,
     pause: unsupported,
     forget: unsupported,
     close: unsupported,

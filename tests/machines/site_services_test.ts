@@ -21,7 +21,7 @@ import { createResource, within } from "../support/server_process.ts";
 
 Deno.test("machines without Internet access get their time and peers from the server", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { state, kernelArgs, ntpPort } = cleanup.use(
+  const { state, kernelArgs, ntpPort, as } = cleanup.use(
     await startSecuredSite({
       discovery: { enabled: true },
       ntp: { enabled: true, bindAddress: "127.0.0.1:0" },
@@ -38,9 +38,10 @@ Deno.test("machines without Internet access get their time and peers from the se
   const [plane, worker] = [start(), start()];
   const until = (what: string, holds: () => boolean | Promise<boolean>) =>
     within(DEADLINE_MS, what, holds);
+  const reader = await as("reader@example.org", "Reader");
   // The server mirrors the Member resources of both machines.
   const untilMembers = (count: number) =>
-    until(`${count} members`, () => listResources(state, TalosMember).length === count);
+    until(`${count} members`, async () => (await reader.state.list(TalosMember)).length === count);
   await createCluster(state, [plane.uuid], [worker.uuid]);
   await createResource(state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
 

@@ -26,6 +26,9 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { createRemoteState } from "../../cosi/remote/client.ts";
+import { createChannel } from "../../rpc/client.ts";
+import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
@@ -54,6 +57,12 @@ const config = parseConfig(JSON.stringify({
 }));
 const server = await startServer(config, { log: silentLogger });
 const { state } = server;
+// Members are copied once a client has asked for them.
+const channel = createChannel({
+  dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal }),
+  authority: `127.0.0.1:${server.apiPort}`,
+});
+await createRemoteState(channel).list(TalosMember).finally(() => channel.close());
 const world = createWorld();
 const machines = [1, 2, 3].map(() =>
   startMachine({

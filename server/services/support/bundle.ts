@@ -23,11 +23,13 @@ import { Archive } from "./archive.ts";
 import { machineFiles, type MachineSources } from "./machine_files.ts";
 import type { BundleFile } from "./bundle_file.ts";
 import { redactDocuments, redactText, secretsIn } from "../../api/redaction.ts";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import { stateFiles } from "./state_files.ts";
 
 /** The data sources of a bundle. `audit` and `config` are absent if the caller may not see them. */
 export interface BundleSources extends MachineSources {
   readonly decompressor: Pick<Decompressor, "decompress">;
+  readonly policy?: Pick<AccessPolicy, "load">;
   readonly audit: AuditLog | undefined;
   readonly config: Config | undefined;
 }
@@ -129,7 +131,7 @@ function piecesOf(sources: BundleSources, cluster: string): readonly BundleFile[
       path: ["cluster", "audit.jsonl"],
       read: (signal) => audit ? lastEvents(audit, cluster, signal) : "",
     },
-    ...stateFiles(state, { cluster, machines }, decompressor),
+    ...stateFiles(state, { cluster, machines }, decompressor, sources.policy),
     ...ofMachines.sort(([a], [b]) => a - b).map(([, piece]) => piece),
   ];
 }

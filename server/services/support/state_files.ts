@@ -23,6 +23,7 @@ import {
   LABEL_ITEM_ID,
   LABEL_ITEM_TYPE,
 } from "../../../resources/system/controller_wait.ts";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import type { Decompressor } from "../../api/compression/dictionary.ts";
 import type { BundleFile } from "./bundle_file.ts";
@@ -89,7 +90,10 @@ export function stateFiles(
   state: StateView,
   subject: Subject,
   { decompress }: Pick<Decompressor, "decompress">,
+  policy: Pick<AccessPolicy, "load"> = {},
 ): BundleFile[] {
+  const values = subject.machines;
+  const terms = [{ key: LABEL_CACHED_MACHINE, op: "in", values, invert: false }] as const;
   const decoder = new TextDecoder();
   const textOf = (
     { data, compressedData }: {
@@ -104,7 +108,10 @@ export function stateFiles(
     { path: ["cluster", "waits.txt"], read: () => waitsOf(state, subject) },
     ...CATALOGUE.filter((type) => permissionsOf(type).cluster !== undefined).map((type) => ({
       path: ["cluster", "resources", `${type.type}.jsonl`],
-      read: () => linesOf(type, resourcesOf(state, type, subject)),
+      read: async () => {
+        await policy.load?.({ ...type, labelQueries: [{ terms }] });
+        return await linesOf(type, resourcesOf(state, type, subject));
+      },
     })),
     ...listResources(state, ConfigPatch, { [LABEL_CLUSTER]: subject.cluster }).map((
       { metadata, spec },
