@@ -22,6 +22,8 @@ async function generate(out: string): Promise<void> {
     plugins: [{
       local: [Deno.execPath(), "run", "-A", "--no-lock", "--no-config", PLUGIN],
       out,
+      // By default the plugin starts once for each folder.
+      strategy: "all",
       opt: ["target=ts", "import_extension=ts"],
     }],
   });
