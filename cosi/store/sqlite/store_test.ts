@@ -192,9 +192,11 @@ Deno.test("openSqliteStore() does not persist ephemeral types", () =>
   }));
 
 async function mount(...args: string[]): Promise<boolean> {
-  const { code } = await new Deno.Command("mount", { args, stderr: "null" }).output()
-    .catch(() => ({ code: 1 }));
-  return code === 0;
+  try {
+    return (await new Deno.Command("mount", { args, stderr: "null" }).output()).success;
+  } catch {
+    return false;
+  }
 }
 
 const canMount = await (async () => {
