@@ -289,8 +289,8 @@ function freePort(listen: (port: number) => { close(): void }): number {
   throw new Error("No port is free");
 }
 
-/** The polling interval, in ms. */
-const POLL_INTERVAL_MS = 50;
+/** The polling interval grows with the wait, because most conditions call the server. */
+const POLL_INTERVAL = { minMs: 50, maxMs: 200, shareOfWait: 0.03 };
 
 /** Polls until a condition holds. After the deadline, throws an error that includes `what`. */
 export async function within(
@@ -298,10 +298,12 @@ export async function within(
   what: string,
   holds: () => boolean | Promise<boolean>,
 ): Promise<void> {
-  const deadline = Date.now() + deadlineMs;
+  const { minMs, maxMs, shareOfWait } = POLL_INTERVAL;
+  const startMs = Date.now();
   while (!await holds()) {
-    if (Date.now() > deadline) throw new Error(`Not within ${deadlineMs} ms: ${what}`);
-    await systemClock.sleep(POLL_INTERVAL_MS);
+    const waitedMs = Date.now() - startMs;
+    if (waitedMs > deadlineMs) throw new Error(`Not within ${deadlineMs} ms: ${what}`);
+    await systemClock.sleep(Math.min(Math.max(minMs, shareOfWait * waitedMs), maxMs));
   }
 }
 
