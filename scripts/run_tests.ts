@@ -71,7 +71,9 @@ function parseArguments(args: readonly string[]): Options {
   const value = (name: string): string | undefined =>
     args.findLast((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
   const own = /^--(?:(?:tier|jobs)=.*|verbose|slow|list|save-durations)$/;
-  const tiers = value("tier")?.split(",").map((name) => parseTier(name.trim(), "--tier"));
+  const targets = args.filter((arg) => !arg.startsWith("-"));
+  const tiers = (value("tier") ?? (targets.length === 0 ? "quick" : undefined))
+    ?.split(",").map((name) => parseTier(name.trim(), "--tier"));
   const workers = value("jobs") ?? Deno.env.get("DENO_JOBS") ?? String(WORKERS);
   if (!/^[1-9]\d*$/.test(workers)) {
     throw new Error(`--jobs and DENO_JOBS must be a number from 1, got "${workers}"`);
@@ -82,7 +84,7 @@ function parseArguments(args: readonly string[]): Options {
     workers: Number(workers),
     seed: isFresh ? Math.floor(Math.random() * 2 ** 30) : SEED,
     flags: new Set(args.filter((arg) => own.test(arg))),
-    targets: args.filter((arg) => !arg.startsWith("-")),
+    targets,
     forDeno: args.filter((arg) => arg.startsWith("-") && !own.test(arg)),
   };
 }
@@ -104,8 +106,7 @@ function selectFiles({ targets, tiers }: Options): TestFile[] {
     }
     return describeTestFile(path, Deno.readTextFileSync(file));
   });
-  if (tiers === undefined && targets.length > 0) return files;
-  return files.filter((file) => isInTiers(file, tiers ?? ["quick"]));
+  return files.filter((file) => tiers === undefined || isInTiers(file, tiers));
 }
 
 /** The module that `deno test` runs for a job. For a group, it writes one that imports all files. */
@@ -127,6 +128,7 @@ function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string,
     BATUTA_TERMINAL_PROMPT: "0",
     BATUTA_SEED: String(seed),
     ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
+    BATUTA_WITHOUT_FULL_TIER: tiers === undefined || tiers.includes("full") ? "0" : "1",
     ...files.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,
     ...SERVER_ENVIRONMENT,
   };

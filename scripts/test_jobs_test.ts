@@ -5,7 +5,7 @@ import { type Job, planJobs, runJobs } from "./test_jobs.ts";
 import type { TestFile } from "./test_tiers.ts";
 
 function file(path: string, ...locks: string[]): TestFile {
-  return { path, tier: "quick", locks, isRandomized: false };
+  return { path, tier: "quick", locks, hasMoreInFull: false };
 }
 
 Deno.test("planJobs() groups the unit tests of a package evenly, and loses no file", () => {

@@ -18,8 +18,8 @@ export interface TestFile {
   readonly path: string;
   readonly tier: Tier;
   readonly locks: readonly string[];
-  /** Whether its inputs depend on the seed. */
-  readonly isRandomized: boolean;
+  /** Whether its inputs depend on the seed, or some of its tests are in the tier `full`. */
+  readonly hasMoreInFull: boolean;
 }
 
 /** Reads a tier's name; `where` names its origin for the error. */
@@ -38,11 +38,11 @@ export function describeTestFile(path: string, source: string): TestFile {
     path,
     tier: parseTier(tier, path),
     locks: values("lock"),
-    isRandomized: /\/(?:testing_seed|testing_fuzz|simulate)\.ts"/.test(source),
+    hasMoreInFull: /\/(?:testing_seed|testing_fuzz|simulate|full_tier)\.ts"/.test(source),
   };
 }
 
-/** Whether a run of these tiers includes a file. `full` repeats the randomized tests of all tiers. */
+/** Whether a run of these tiers includes a file. */
 export function isInTiers(file: TestFile, tiers: readonly Tier[]): boolean {
-  return tiers.includes(file.tier) || tiers.includes("full") && file.isRandomized;
+  return tiers.includes(file.tier) || tiers.includes("full") && file.hasMoreInFull;
 }

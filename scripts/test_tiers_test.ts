@@ -12,7 +12,7 @@ Deno.test("describeTestFile() reads the file's own lines, and has a default tier
       path: "a_test.ts",
       tier: "full",
       locks: ["a", "b"],
-      isRandomized: false,
+      hasMoreInFull: false,
     },
   );
 });
@@ -26,4 +26,9 @@ Deno.test("the full tier also has the randomized tests of the other tiers", () =
   const random = describeTestFile("a_test.ts", `import "../base/${"testing_seed"}.ts";`);
   deepStrictEqual([plain, random].map((file) => isInTiers(file, ["full"])), [false, true]);
   deepStrictEqual([plain, random].map((file) => isInTiers(file, ["ci"])), [false, false]);
+});
+
+Deno.test("a file with some tests in the full tier runs in both of its tiers", () => {
+  const file = describeTestFile("tests/a_test.ts", `import "./support/${"full_tier"}.ts";`);
+  deepStrictEqual([isInTiers(file, ["ci"]), isInTiers(file, ["full"])], [true, true]);
 });

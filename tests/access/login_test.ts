@@ -5,6 +5,7 @@
 import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
 import { ANN, batutaIn, CONFIRM_URL, makeHome, type Program } from "../support/sign_in_server.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 const LINK = /https:\S+#link=\S+(?=\n)/;
 const LOGIN = /login https:\S+ --fingerprint \w{64}/;
@@ -92,7 +93,7 @@ Deno.test("serve, ctl login and key admin grant access, across a restart and aft
   doesNotMatch((await second.stop()).out, LINK);
 });
 
-Deno.test("lab --auth runs its cluster behind TLS and accounts", async () => {
+fullTest("lab --auth runs its cluster behind TLS and accounts", async () => {
   await using cleanup = new AsyncDisposableStack();
   const home = await makeHome(cleanup);
   const batuta = batutaIn(cleanup, home);

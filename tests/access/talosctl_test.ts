@@ -27,6 +27,7 @@ import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { type Fleet, type Program, programOf, startFleet } from "../support/talos_fleet.ts";
 import { BATUTA } from "../support/program.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 type Programs = Readonly<Record<"talosctl" | "ctl" | "omnictl", Program>>;
 
@@ -261,6 +262,7 @@ Deno.test({
     await t.step("streams follow, and end with their user", () => follows(fleet));
     await t.step("refusals say what to do, by role and policy", () => refuses(fleet));
     await t.step("no secret leaks, even in maintenance mode", () => keepsSecrets(fleet));
+    if (!WITH_FULL_TIER) return;
     await t.step("a reboot is followed to its end", () => reboots(fleet));
     await t.step("ctl shows machines and clusters", () => showsOverviews(fleet));
     await t.step({

@@ -14,6 +14,7 @@ import { buildGo } from "../support/go_program.ts";
 import { hasProgram, type LabServer, startLab } from "../support/lab_server.ts";
 import { managesAccounts } from "./omnictl_accounts.ts";
 import { DICTIONARY_PATH, findClientModule } from "../../lang/zstd/testing.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const TEMPLATE = new URL("../support/go/omnictl/template.yaml", import.meta.url).pathname;
 const CLIENT = new URL("../support/go/omnictl/", import.meta.url).pathname;
@@ -302,10 +303,12 @@ Deno.test({
       await test.step("accounts, keys and a role on one cluster, with signed calls", () =>
         managesAccounts(clientOf(binary, { endpoint: "" }, home), home));
       // One of its patches is large enough to be compressed.
-      await test.step({
-        name: "a cluster of a whole site follows its template",
-        fn: () => managesASite(binary, home),
-      });
+      if (WITH_FULL_TIER) {
+        await test.step({
+          name: "a cluster of a whole site follows its template",
+          fn: () => managesASite(binary, home),
+        });
+      }
       await using lab = await startLab([]);
       const omnictl = clientOf(binary, lab, home);
       await test.step("get -w shows a cluster", () => watches(binary, lab, home));

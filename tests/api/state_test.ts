@@ -9,6 +9,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { compileGoTests } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const SERVER = new URL("../support/state_server.ts", import.meta.url).pathname;
 
@@ -43,7 +44,7 @@ async function runSuite(test: string, store: string, tries = 3): Promise<number>
   return text.match(passed)?.length ?? 0;
 }
 
-for (const store of ["memory", "sqlite", "kv", "etcd"]) {
+for (const store of ["sqlite", ...WITH_FULL_TIER ? ["memory", "kv", "etcd"] : []]) {
   const missing = MISSING_GO || (store === "etcd" ? MISSING_ETCD : "");
   Deno.test({
     name: `the upstream suites pass on ${store}, with and without a controller cache${missing}`,

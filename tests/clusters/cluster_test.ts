@@ -39,6 +39,7 @@ import {
   within,
 } from "../support/server_process.ts";
 import { batutaCommand } from "../support/program.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 /** Machines of one world can be in one cluster. */
 const WORLD = createWorld(() => Date.now());
@@ -48,7 +49,7 @@ function appliedTimes({ calls }: EmulatedMachine): number {
   return (calls.get("ApplyConfiguration") ?? 0) - (calls.get(APPLY_DRY_RUN) ?? 0);
 }
 
-Deno.test("a machine joins, becomes a cluster of one node and is reset", async () => {
+fullTest("a machine joins, becomes a cluster of one node and is reset", async () => {
   await using server = await startServerProcess();
   await using machine = startTestMachine(server);
   const { state } = server;
@@ -155,7 +156,7 @@ Deno.test("a server that was killed resumes its work after a restart", async () 
   strictEqual(machine.calls.get("Bootstrap"), 1);
 });
 
-Deno.test("the kernel log of a machine can be read, without the join token", async () => {
+fullTest("the kernel log of a machine can be read, without the join token", async () => {
   await using server = await startServerProcess();
   await using machine = startTestMachine(server);
   await untilInventoried(server.state, machine.uuid);

@@ -32,6 +32,7 @@ import {
   startServerProcess,
   within,
 } from "../support/server_process.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 /** Starts a cluster and waits until it is ready. */
 async function startCluster(controlPlanes: number, workers: number, quirks: Partial<Quirks> = {}) {
@@ -122,42 +123,48 @@ Deno.test("a dead control plane of three leaves etcd and Kubernetes, and is rele
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
 });
 
-Deno.test("a machine leaves though it ignores a reset, loses its events and keeps its key", async () => {
-  await using running = await startCluster(1, 1, { losesStatusEvents: true });
-  const { state, machines, cluster } = running;
-  const [controlPlane, worker] = machines;
-  if (controlPlane === undefined || worker === undefined) throw new Error("There is no machine");
-  Object.assign(worker.quirks, { ignoredResets: 1, keepsWireguardKey: true });
-  worker.reboot();
-  await worker.until(({ stage }) => stage !== "running");
-  await worker.until(({ stage, isReady }) => stage === "running" && isReady);
-  await removeNode(state, worker);
-  await untilGone(state, worker);
-  strictEqual(worker.view().stage, "maintenance");
-  strictEqual(worker.calls.get("Reset"), 2);
-  deepStrictEqual(nodesOf(cluster), idsOf([controlPlane]));
-});
+fullTest(
+  "a machine leaves though it ignores a reset, loses its events and keeps its key",
+  async () => {
+    await using running = await startCluster(1, 1, { losesStatusEvents: true });
+    const { state, machines, cluster } = running;
+    const [controlPlane, worker] = machines;
+    if (controlPlane === undefined || worker === undefined) throw new Error("There is no machine");
+    Object.assign(worker.quirks, { ignoredResets: 1, keepsWireguardKey: true });
+    worker.reboot();
+    await worker.until(({ stage }) => stage !== "running");
+    await worker.until(({ stage, isReady }) => stage === "running" && isReady);
+    await removeNode(state, worker);
+    await untilGone(state, worker);
+    strictEqual(worker.view().stage, "maintenance");
+    strictEqual(worker.calls.get("Reset"), 2);
+    deepStrictEqual(nodesOf(cluster), idsOf([controlPlane]));
+  },
+);
 
-Deno.test("deleting a cluster frees the running machines and reports the one that is off", async () => {
-  await using running = await startCluster(1, 2);
-  const { state, machines } = running;
-  const [off, ...others] = machines.toReversed();
-  if (off === undefined) throw new Error("There is no machine");
-  await off.powerOff();
-  await untilDisconnected(state, off);
-  await state.teardown({ namespace: Cluster.namespace, type: Cluster.type, id: CLUSTER });
-  for (const machine of others) await untilGone(state, machine);
-  await untilItWaits(state, off, /not connected/);
-  // The machine returns with its old configuration, and is then wiped.
-  off.powerOn();
-  await untilGone(state, off);
-  strictEqual(off.view().stage, "maintenance");
-  await within(
-    DEADLINE_MS,
-    "the cluster is gone",
-    async () => (await listResources(state, Cluster)).length === 0,
-  );
-});
+fullTest(
+  "deleting a cluster frees the running machines and reports the one that is off",
+  async () => {
+    await using running = await startCluster(1, 2);
+    const { state, machines } = running;
+    const [off, ...others] = machines.toReversed();
+    if (off === undefined) throw new Error("There is no machine");
+    await off.powerOff();
+    await untilDisconnected(state, off);
+    await state.teardown({ namespace: Cluster.namespace, type: Cluster.type, id: CLUSTER });
+    for (const machine of others) await untilGone(state, machine);
+    await untilItWaits(state, off, /not connected/);
+    // The machine returns with its old configuration, and is then wiped.
+    off.powerOn();
+    await untilGone(state, off);
+    strictEqual(off.view().stage, "maintenance");
+    await within(
+      DEADLINE_MS,
+      "the cluster is gone",
+      async () => (await listResources(state, Cluster)).length === 0,
+    );
+  },
+);
 
 Deno.test("the only control plane hands etcd to a successor with the same name, whose Node is kept", async () => {
   await using running = await startCluster(1, 0);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Sets up a git source, notifications and a staged upgrade on an empty server from one file.
 

@@ -19,6 +19,7 @@ import { SERVICE_CASES } from "./service_cases.ts";
 import { SSH_CASES } from "./ssh_cases.ts";
 import { SYSTEM_CASES } from "./system_cases.ts";
 import { USER_CASES } from "./user_cases.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const canRun = Deno.uid() === 0 && findProgram("debootstrap") !== undefined &&
   (await runProgram([
@@ -48,9 +49,7 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...SERVICE_CASES,
       ...PACKAGE_CASES,
       ...USER_CASES,
-      ...EXAMPLE_CASES,
-      ...SSH_CASES,
-      ...PATCH_CASES,
+      ...WITH_FULL_TIER ? { ...EXAMPLE_CASES, ...SSH_CASES, ...PATCH_CASES } : {},
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;

@@ -10,6 +10,7 @@ import { checkRpm } from "./rpm.ts";
 import { hasProgram } from "../support/run_program.ts";
 import { visitLab } from "./web_interface.ts";
 import { writeExecutable } from "../support/program.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 const PROGRAM = fileURLToPath(new URL("packaging_program.ts", import.meta.url));
 
@@ -110,7 +111,7 @@ Deno.test({
 });
 
 // `deno compile` needs a download, so this runs its input with the flags that it would embed.
-Deno.test("the input of deno compile runs ctl, the lab and its web interface", async () => {
+fullTest("the input of deno compile runs ctl, the lab and its web interface", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const main = fileURLToPath(new URL("../../main.ts", import.meta.url));

@@ -33,6 +33,7 @@ import {
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 const CLUSTER = "one";
 const SET = "one-control-planes";
@@ -98,24 +99,27 @@ Deno.test("a failed installation shows the machine's error and is retried", asyn
   await untilReady(state);
 });
 
-Deno.test("a machine whose own installer fails after partitioning is installed after a reset", async () => {
-  await using server = await startServerProcess();
-  await using machine = await joinedMachine(server);
-  machine.quirks.badImages = { installer: "install" };
-  await createCluster(server.state, machine.uuid, TALOS_VERSION);
-  await within(DEADLINE_MS, "the failure is shown", async () => {
-    const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
-    return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
-  });
-  strictEqual(machine.calls.get("Bootstrap"), undefined);
-  machine.quirks.badImages = {};
-  await machine.powerOff();
-  delete machine.disk.partitioned;
-  machine.powerOn();
-  await untilReady(server.state);
-});
+fullTest(
+  "a machine whose own installer fails after partitioning is installed after a reset",
+  async () => {
+    await using server = await startServerProcess();
+    await using machine = await joinedMachine(server);
+    machine.quirks.badImages = { installer: "install" };
+    await createCluster(server.state, machine.uuid, TALOS_VERSION);
+    await within(DEADLINE_MS, "the failure is shown", async () => {
+      const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
+      return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
+    });
+    strictEqual(machine.calls.get("Bootstrap"), undefined);
+    machine.quirks.badImages = {};
+    await machine.powerOff();
+    delete machine.disk.partitioned;
+    machine.powerOn();
+    await untilReady(server.state);
+  },
+);
 
-Deno.test("`machine install` follows the installation across a server restart", async () => {
+fullTest("`machine install` follows the installation across a server restart", async () => {
   await using server = await startServerProcess();
   const pace = { ...paceAt(50), installMs: 2_000 };
   await using machine = await joinedMachine(server, { ...RECENT, pace });
@@ -131,7 +135,7 @@ Deno.test("`machine install` follows the installation across a server restart", 
   match(output, /runs the new system from its disk/);
 });
 
-Deno.test("the server installs Talos 1.14, and wipes its etcd volume on removal", async () => {
+fullTest("the server installs Talos 1.14, and wipes its etcd volume on removal", async () => {
   await using server = await startServerProcess();
   const { state } = server;
   await using machine = await joinedMachine(server, { talosVersion: `v${RECENT_TALOS_VERSION}` });
@@ -150,7 +154,7 @@ Deno.test("the server installs Talos 1.14, and wipes its etcd volume on removal"
   strictEqual(machine.calls.get("LifecycleService/Install"), 1);
 });
 
-Deno.test("a machine is installed on the disk that a patch of a template names", async () => {
+fullTest("a machine is installed on the disk that a patch of a template names", async () => {
   await using server = await startServerProcess();
   const { state } = server;
   const disks = ["vda", "vdb"].map((name) => ({ name, sizeBytes: 5e10, transport: "virtio" }));
@@ -170,50 +174,63 @@ function callsOf({ calls }: EmulatedMachine): number[] {
   return ["Reboot", "Bootstrap"].map((name) => calls.get(name) ?? 0);
 }
 
-Deno.test("an installer that fails after partitioning is shown, and repeated after a reboot", async () => {
-  await using server = await startServerProcess();
-  const { state } = server;
-  await using machine = await joinedMachine(server, RECENT);
-  await using free = await joinedMachine(server, RECENT);
-  machine.quirks.badImages = free.quirks.badImages = { installer: "install" };
-  await createCluster(state, machine.uuid, RECENT_TALOS_VERSION);
-  const [code, output] = await ctl(server, "machine", "install", free.uuid, "--disk=vda", "--yes");
-  strictEqual(code, 1, output);
-  match(output, /code 7: .*Input\/output error; the incomplete system was wiped/);
-  await within(DEADLINE_MS, "the incomplete system is wiped", async () => {
-    const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
-    return /from its boot media: The installer ended with code 7/.test(explained);
-  });
-  for (const each of [machine, free]) {
-    deepStrictEqual([callsOf(each), each.disk.partitioned], [[0, 0], undefined]);
-  }
-  machine.quirks.badImages = {};
-  const [rebootCode, answer] = await ctl(server, "machine", "reboot", machine.uuid, "--yes");
-  strictEqual(rebootCode, 0, answer);
-  await untilReady(state);
-  deepStrictEqual(callsOf(machine), [2, 1]);
-});
+fullTest(
+  "an installer that fails after partitioning is shown, and repeated after a reboot",
+  async () => {
+    await using server = await startServerProcess();
+    const { state } = server;
+    await using machine = await joinedMachine(server, RECENT);
+    await using free = await joinedMachine(server, RECENT);
+    machine.quirks.badImages = free.quirks.badImages = { installer: "install" };
+    await createCluster(state, machine.uuid, RECENT_TALOS_VERSION);
+    const [code, output] = await ctl(
+      server,
+      "machine",
+      "install",
+      free.uuid,
+      "--disk=vda",
+      "--yes",
+    );
+    strictEqual(code, 1, output);
+    match(output, /code 7: .*Input\/output error; the incomplete system was wiped/);
+    await within(DEADLINE_MS, "the incomplete system is wiped", async () => {
+      const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
+      return /from its boot media: The installer ended with code 7/.test(explained);
+    });
+    for (const each of [machine, free]) {
+      deepStrictEqual([callsOf(each), each.disk.partitioned], [[0, 0], undefined]);
+    }
+    machine.quirks.badImages = {};
+    const [rebootCode, answer] = await ctl(server, "machine", "reboot", machine.uuid, "--yes");
+    strictEqual(rebootCode, 0, answer);
+    await untilReady(state);
+    deepStrictEqual(callsOf(machine), [2, 1]);
+  },
+);
 
-Deno.test("a server that is killed during an installation verifies it, and reboots the machine", async () => {
-  await using server = await startServerProcess();
-  // Boot media that are older than the cluster cannot install from its configuration.
-  await using machine = await joinedMachine(server, {
-    talosVersion: "v1.13.9",
-    pace: { ...paceAt(50), installMs: 2_000 },
-  });
-  await createCluster(server.state, machine.uuid, RECENT_TALOS_VERSION);
-  await machine.until(
-    () => machine.disk.partitioned !== undefined,
-    AbortSignal.timeout(DEADLINE_MS),
-  );
-  await server.end("SIGKILL");
-  await server.start();
-  await machine.until(() => machine.calls.has("Bootstrap"), AbortSignal.timeout(DEADLINE_MS));
-  deepStrictEqual(
-    [machine.view().version, machine.calls.get("LifecycleService/Upgrade"), callsOf(machine)],
-    [RECENT.talosVersion, 1, [1, 1]],
-  );
-});
+fullTest(
+  "a server that is killed during an installation verifies it, and reboots the machine",
+  async () => {
+    await using server = await startServerProcess();
+    // Boot media that are older than the cluster cannot install from its configuration.
+    await using machine = await joinedMachine(server, {
+      talosVersion: "v1.13.9",
+      pace: { ...paceAt(50), installMs: 2_000 },
+    });
+    await createCluster(server.state, machine.uuid, RECENT_TALOS_VERSION);
+    await machine.until(
+      () => machine.disk.partitioned !== undefined,
+      AbortSignal.timeout(DEADLINE_MS),
+    );
+    await server.end("SIGKILL");
+    await server.start();
+    await machine.until(() => machine.calls.has("Bootstrap"), AbortSignal.timeout(DEADLINE_MS));
+    deepStrictEqual(
+      [machine.view().version, machine.calls.get("LifecycleService/Upgrade"), callsOf(machine)],
+      [RECENT.talosVersion, 1, [1, 1]],
+    );
+  },
+);
 
 Deno.test("control planes join etcd one at a time", async () => {
   await using server = await startServerProcess();

@@ -12,6 +12,7 @@ import { ConfigVerification } from "../../resources/config/config_verification.t
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
 import { listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 const BAD_FLAG = "no-such-flag";
 const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {${BAD_FLAG}: x}}}\n`;
@@ -108,7 +109,7 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
   });
 });
 
-Deno.test("the only control plane gets its fix, and its replacement keeps the API up", async () => {
+fullTest("the only control plane gets its fix, and its replacement keeps the API up", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startEmptyCluster(cleanup);
   await site.patch("100-no-discovery", NO_DISCOVERY);
@@ -130,7 +131,7 @@ Deno.test("the only control plane gets its fix, and its replacement keeps the AP
   strictEqual(outages, 0);
 });
 
-Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
+fullTest("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startEmptyCluster(cleanup);
   await site.patch("100-no-cni", "cluster: {network: {cni: {name: none}}}\n");
@@ -148,14 +149,17 @@ Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes"
   strictEqual(workers.some((worker) => worker.view().isReady), false);
 });
 
-Deno.test("on Talos 1.14 the server reboots a machine for a file that is written at boot", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup, RECENT_TALOS_VERSION);
-  const machine = await site.add("control-planes");
-  await site.settled(() => isHealthy(machine));
-  const file = "machine: {files: [{path: /var/a, op: create, permissions: 420, content: a}]}\n";
-  const reboots = machine.calls.get("Reboot") ?? 0;
-  await site.patch("500-file", file);
-  await site.settled(() => machine.files.has("/var/a") && isHealthy(machine));
-  strictEqual(machine.calls.get("Reboot"), reboots + 1);
-});
+fullTest(
+  "on Talos 1.14 the server reboots a machine for a file that is written at boot",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const site = await startEmptyCluster(cleanup, RECENT_TALOS_VERSION);
+    const machine = await site.add("control-planes");
+    await site.settled(() => isHealthy(machine));
+    const file = "machine: {files: [{path: /var/a, op: create, permissions: 420, content: a}]}\n";
+    const reboots = machine.calls.get("Reboot") ?? 0;
+    await site.patch("500-file", file);
+    await site.settled(() => machine.files.has("/var/a") && isHealthy(machine));
+    strictEqual(machine.calls.get("Reboot"), reboots + 1);
+  },
+);

@@ -10,6 +10,7 @@ import { ROOT } from "../../scripts/tree.ts";
 import { startServerProcess } from "../support/server_process.ts";
 import { fetchInterface, visitLab } from "../install/web_interface.ts";
 import { startUi, uiTest } from "./harness.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 const ANN = "ann@example.org";
 
@@ -107,10 +108,13 @@ Deno.test("ui.enabled: false disables all pages and files", async () => {
   }
 });
 
-Deno.test("a server run from source builds its UI after dropping the permission to run programs", async () => {
-  await using server = await startServerProcess({ settings: { ui: { enabled: true } } });
-  await fetchInterface(`http://127.0.0.1:${server.apiPort}`);
-});
+fullTest(
+  "a server run from source builds its UI after dropping the permission to run programs",
+  async () => {
+    await using server = await startServerProcess({ settings: { ui: { enabled: true } } });
+    await fetchInterface(`http://127.0.0.1:${server.apiPort}`);
+  },
+);
 
 Deno.test("a lab run from source serves its UI at the address that it prints", () =>
   visitLab([Deno.execPath(), "run", ...PERMISSIONS, `${ROOT}/main.ts`]));

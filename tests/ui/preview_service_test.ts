@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // The image and downgrade checks of a real server, on emulated machines.
 
