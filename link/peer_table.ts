@@ -34,8 +34,8 @@ export interface PeerSet<P extends TablePeer> {
   /** The existing peers that a new peer with this key and address would replace. */
   conflicts(publicKey: Uint8Array, address: Uint8Array): P[];
   removePeer(peer: P): void;
-  /** Starts a handshake with a peer whose endpoint is known. */
-  wakePeer(peer: P): void;
+  /** Starts a handshake with a peer whose endpoint is known, perhaps from before a restart. */
+  wakePeer(peer: P, isRestored: boolean): void;
   /** Updates endpoints and statistics, for implementations in which they are not always current. */
   refresh?(): void;
 }
@@ -110,7 +110,7 @@ export function createPeerTable<P extends TablePeer>(
         if (isSame) set.refresh?.();
         peer.endpoint ??= lastEndpoint;
       }
-      if (!isSame && peer.endpoint !== undefined) set.wakePeer(peer);
+      if (!isSame && peer.endpoint !== undefined) set.wakePeer(peer, lastEndpoint !== undefined);
       peer.setKeepalive((config.keepaliveSeconds ?? 0) * 1000);
     },
     remove: (id) =>

@@ -53,6 +53,8 @@ function endpointOf(
   lastEndpoint: string,
 ): Pick<PeerConfig, "endpoint" | "lastEndpoint"> {
   // A machine that tunnels over gRPC has only its virtual address.
-  if (virtualAddrport !== "") return { endpoint: virtualAddrport };
+  if (virtualAddrport !== "") {
+    return { endpoint: virtualAddrport, ...lastEndpoint === virtualAddrport && { lastEndpoint } };
+  }
   return lastEndpoint === "" ? {} : { lastEndpoint };
 }

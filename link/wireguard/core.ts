@@ -119,7 +119,8 @@ export class WireguardCore implements PeerHost {
    * Starts a handshake with a peer whose endpoint is known from before a restart. Otherwise the
    * peer would keep using the lost session keys for up to two minutes.
    */
-  wakePeer(peer: Peer): void {
+  wakePeer(peer: Peer, isRestored = false): void {
+    peer.isRestored = isRestored;
     if (peer.endpoint !== undefined) this.#knownHosts.add(peer.endpoint.hostname);
     this.#wake.add(peer);
   }
@@ -143,6 +144,8 @@ export class WireguardCore implements PeerHost {
       this.#lastDataMs = nowMs;
       peer.enqueue(packet.slice());
       peer.startHandshake(nowMs);
+      const initiation = peer.takeResend(nowMs);
+      if (initiation !== undefined) this.#sendHandshake(peer, initiation);
     }
     return true;
   }
@@ -197,6 +200,7 @@ export class WireguardCore implements PeerHost {
     );
     if (created === undefined) return;
     peer.handshake = created.state;
+    if (peer.isRestored) peer.initiation = { message: created.message, resends: 0 };
     this.#indices.set(created.state.localIndex, { peer });
     this.#sendHandshake(peer, created.message);
   }

@@ -42,6 +42,9 @@ export interface PeerHost {
  */
 export const QUEUE_LIMIT = 32;
 
+const RESEND_AFTER_MS = 200;
+const MAX_RESENDS = 16;
+
 const MAX_ATTEMPTS = REKEY_ATTEMPT_MS / REKEY_TIMEOUT_MS;
 const NEW_HANDSHAKE_MS = KEEPALIVE_MS + REKEY_TIMEOUT_MS;
 const LATE_REKEY_MS = REJECT_AFTER_MS - KEEPALIVE_MS - REKEY_TIMEOUT_MS;
@@ -66,6 +69,10 @@ export class Peer {
   /** Plain inner packets that wait for a session. */
   waiting: Uint8Array[] = [];
   isRemoved = false;
+  /** Whether the peer is known from before a restart and has had no handshake since. */
+  isRestored = false;
+  /** The unanswered initiation to a restored peer, and how often it was sent again. */
+  initiation: { readonly message: Uint8Array; resends: number } | undefined;
 
   #attempts = 0;
   #retryAtMs = NEVER;
@@ -114,6 +121,18 @@ export class Peer {
    */
   repeatHandshake(nowMs: number): void {
     if (this.#retryAtMs !== NEVER) this.#sendInitiation(nowMs);
+  }
+
+  /**
+   * Returns the unanswered initiation if a new packet should send it again. After a failover, it may
+   * have left before the floating address or the gRPC stream was there. Unlike a new initiation, a
+   * copy costs us no X25519 and leaves a late response valid.
+   */
+  takeResend(nowMs: number): Uint8Array | undefined {
+    if (this.initiation === undefined || nowMs - this.lastInitiationSentMs < RESEND_AFTER_MS) {
+      return undefined;
+    }
+    return this.initiation.resends++ < MAX_RESENDS ? this.initiation.message : undefined;
   }
 
   /** Queues a packet until there is a session. */
@@ -230,6 +249,8 @@ export class Peer {
     this.#retryAtMs = NEVER;
     this.#attempts = 0;
     this.lastHandshakeMs = nowMs;
+    this.isRestored = false;
+    this.initiation = undefined;
     this.lastInitiationSentMs = -Infinity;
   }
 

@@ -156,3 +156,16 @@ Deno.test("WireguardCore answers an initiation despite later replays from its en
     await clock.pass(10);
     assert.deepEqual(log, ["b response", "a keepalive"]);
   }));
+
+Deno.test("WireguardCore sends a lost initiation again when data waits for a restored peer", () =>
+  withLine(async (line) => {
+    const { clock, a, b } = line;
+    line.filter = () => false;
+    a.core.wakePeer(a.peer, true);
+    await clock.pass(500);
+    line.filter = () => true;
+    send(a, b, 1);
+    send(a, b, 2);
+    await clock.pass(10);
+    assert.deepEqual(markers(b), [1, 2]);
+  }));
