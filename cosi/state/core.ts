@@ -12,18 +12,18 @@
 
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import { type Logger, silentLogger } from "../../base/log.ts";
+import type { Logger } from "../../base/log.ts";
 import type { Instant, Kind, Ref } from "../resource.ts";
 import type { Store, StoreImage } from "./store.ts";
 import type { BacklogBudget } from "./backlog.ts";
-import { type Epoch, EPOCHS_KEPT, newCookie } from "./bookmark.ts";
+import { type Epoch, newCookie } from "./bookmark.ts";
 import { type Change, CommitQueue } from "./commit_queue.ts";
 import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
+import { type LoadOptions, loadState } from "./load.ts";
 import { RawResource } from "./raw_resource.ts";
 import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
 import { compileSelection, select } from "./selection.ts";
-import { sharingMetadata } from "./shared_metadata.ts";
 import { inSlices } from "./slices.ts";
 import { createStamp } from "./stamp.ts";
 import type {
@@ -91,28 +91,11 @@ export interface StateCore extends State {
  *
  * If the store cannot be read, closes the store and rethrows its error.
  */
-export async function openState(options: StateOptions): Promise<StateCore> {
-  const { store, log = silentLogger, clock = systemClock } = options;
-  const start = clock.nowMs();
-  try {
-    const image = await store.load();
-    const epoch: Epoch = { cookie: newCookie(), startRevision: image.revision };
-    const epochs = [...image.epochs.slice(1 - EPOCHS_KEPT), epoch];
-    const core = new Core(options, image, epochs);
-    let count = 0;
-    for await (const resources of sharingMetadata(image.resources)) {
-      for (const resource of resources) core.restore(resource);
-      count += resources.length;
-    }
-    if (!store.immediate) {
-      await store.commit({ changes: [], revision: image.revision, epochs });
-      log.info("state loaded", { count, durationMs: clock.nowMs() - start });
-    }
-    return core;
-  } catch (error) {
-    await store.close();
-    throw error;
-  }
+export function openState(options: StateOptions & LoadOptions<StateCore>): Promise<StateCore> {
+  return loadState(
+    options,
+    (store, image, epochs) => new Core({ ...options, store }, image, epochs),
+  );
 }
 
 /** Creates a state synchronously, for an empty store. Several states may share the resources. */
@@ -145,7 +128,7 @@ class Core implements StateCore {
     this.#budget = { freeBytes: options.backlogBytes ?? 0 };
     this.#epochs = epochs;
     this.#cookie = epochs[epochs.length - 1]?.cookie ?? 0n;
-    for (const kind of image.kinds) this.#tables.obtain(kind, kind.revision);
+    for (const kind of image.kinds) this.#tables.forLoading(kind, kind.revision);
     this.#queue = new CommitQueue({
       store: options.store,
       revision: image.revision,
@@ -156,7 +139,11 @@ class Core implements StateCore {
 
   /** Adds a resource that was loaded from the store. */
   restore(resource: RawResource): void {
-    this.#tables.obtain(resource.metadata).put(resource);
+    this.#tables.forLoading(resource.metadata).put(resource);
+  }
+
+  limitTo(types: ReadonlySet<string> | undefined): void {
+    this.#tables.loadedTypes = types;
   }
 
   /** Makes durable changes visible and publishes them. */

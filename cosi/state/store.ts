@@ -46,6 +46,10 @@ export interface StoreImage {
   readonly kinds: readonly (Kind & { readonly revision: number })[];
   /** All resources, in batches small enough not to block the event loop. */
   readonly resources: AsyncIterable<readonly RawResource[]>;
+  /** Reads some types ahead of `resources`, which includes them too. */
+  readonly readTypes?:
+    | ((types: ReadonlySet<string>) => Promise<readonly RawResource[]>)
+    | undefined;
 }
 
 /** A backing store. */

@@ -2,6 +2,7 @@
 
 /** The collection of in-memory resource tables, one for each namespace and type. @module */
 
+import { CodedError } from "../../base/errors.ts";
 import type { Kind } from "../resource.ts";
 import type { HistoryLimits } from "./history.ts";
 import { KindTable } from "./kind_table.ts";
@@ -11,6 +12,8 @@ export class Tables {
   readonly #isEphemeral: (type: string) => boolean;
   readonly #limits: HistoryLimits;
   readonly #byNamespace = new Map<string, Map<string, KindTable>>();
+  /** While the state is loading, the types that are complete. */
+  loadedTypes: ReadonlySet<string> | undefined;
 
   constructor(isEphemeral: (type: string) => boolean, limits: HistoryLimits) {
     this.#isEphemeral = isEphemeral;
@@ -19,15 +22,28 @@ export class Tables {
 
   /** The table of a kind, `undefined` when nobody has written or watched it. */
   find({ namespace, type }: Kind): KindTable | undefined {
+    this.#requireLoaded(type);
     return this.#byNamespace.get(namespace)?.get(type);
   }
 
+  /** The table of a kind, made when it is not there. */
+  obtain(kind: Kind): KindTable {
+    this.#requireLoaded(kind.type);
+    return this.forLoading(kind);
+  }
+
+  /** A partly loaded table must never pass for a complete one. */
+  #requireLoaded(type: string): void {
+    if (this.loadedTypes === undefined || this.loadedTypes.has(type)) return;
+    throw new CodedError("unavailable", `Cannot use ${type} yet: the state is still loading`);
+  }
+
   /**
-   * The table of a kind, made when it is not there.
+   * Like `obtain`, also for a type that is not complete.
    *
    * @param lastRevision The revision of the kind's last change before this process.
    */
-  obtain({ namespace, type }: Kind, lastRevision = 0): KindTable {
+  forLoading({ namespace, type }: Kind, lastRevision = 0): KindTable {
     let byType = this.#byNamespace.get(namespace);
     if (byType === undefined) this.#byNamespace.set(namespace, byType = new Map());
     let table = byType.get(type);

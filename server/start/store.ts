@@ -176,6 +176,9 @@ async function openExternalEtcd(
       log.info("on standby", { reason: `"${active}" is the active server` });
       onStandby?.(active);
     },
+    onFollowing: () => log.info("standby has loaded the state and follows its changes"),
+    onFollowError: (error) =>
+      log.warn("standby has no current copy of the state; reading it again", { error }),
     onActive() {
       if (seen !== undefined) log.info("taking over as the active server after being on standby");
       onStandby?.(undefined);

@@ -5,6 +5,7 @@
 import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import {
+  type Event,
   KV,
   Lease,
   type LeaseGrantResponseSchema,
@@ -12,6 +13,8 @@ import {
   type RangeResponseSchema,
   type TxnRequestSchema,
   type TxnResponseSchema,
+  Watch,
+  type WatchCreateRequestSchema,
 } from "../../../proto/gen/etcd/etcd_pb.ts";
 import { type Channel, createChannel } from "../../../rpc/channel.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
@@ -43,6 +46,15 @@ export interface EtcdClient {
   txn(
     request: MessageInitShape<typeof TxnRequestSchema>,
   ): Promise<MessageShape<typeof TxnResponseSchema>>;
+  /**
+   * Passes on the changes of a range until `onEvents` returns true or the signal aborts. Throws
+   * `aborted` if etcd ends the watch, as it does when its start is compacted.
+   */
+  watch(
+    request: MessageInitShape<typeof WatchCreateRequestSchema>,
+    onEvents: (events: readonly Event[]) => boolean,
+    signal: AbortSignal,
+  ): Promise<void>;
   /** Discards the history before a revision. */
   compact(revision: bigint): Promise<void>;
   grantLease(ttlSeconds: number): Promise<MessageShape<typeof LeaseGrantResponseSchema>>;
@@ -105,6 +117,7 @@ export function createEtcdClient({ endpoints, tls }: EtcdClientOptions): EtcdCli
   return {
     range: (request) => call(({ kv }) => kv.range(request, options)),
     txn: (request) => call(({ kv }) => kv.txn(request, options)),
+    watch: (...args) => call(({ channel }) => watch(channel, ...args)),
     async compact(revision) {
       await call(({ kv }) => kv.compact({ revision }, options));
     },
@@ -128,6 +141,30 @@ export function createEtcdClient({ endpoints, tls }: EtcdClientOptions): EtcdCli
       }),
     close: () => members.forEach(({ channel }) => channel.close()),
   };
+}
+
+async function watch(
+  channel: Channel,
+  ...[createRequest, onEvents, signal]: Parameters<EtcdClient["watch"]>
+): Promise<void> {
+  const ended = Promise.withResolvers<void>();
+  const requests = (async function* () {
+    yield { createRequest };
+    await ended.promise;
+  })();
+  try {
+    for await (const reply of createClient(Watch, channel).watch(requests, { signal })) {
+      if (reply.canceled) {
+        throw new CodedError("aborted", "etcd has cancelled the watch of the state");
+      }
+      if (onEvents(reply.events)) return;
+    }
+    throw new CodedError("unavailable", "etcd has closed the watch of the state");
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    ended.resolve();
+  }
 }
 
 function connectMember(endpoint: string, tls: EtcdTls | undefined): Member {

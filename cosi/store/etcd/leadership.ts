@@ -27,6 +27,8 @@ export interface CampaignOptions {
   readonly isAlone?: boolean | undefined;
   readonly clock?: Clock | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Waits between two checks of the key, for at most this time. */
+  readonly pause: (ms: number) => Promise<void>;
   /** Called whenever another server is found to be the leader. */
   readonly onStandby?: ((active: string) => void) | undefined;
   /** Called once when this server loses the leadership. */
@@ -72,7 +74,7 @@ export async function campaign(options: CampaignOptions): Promise<Leadership> {
       if (codeOf(error) !== "unavailable") throw error;
       if (!reached && clock.nowMs() - startMs > UNREACHABLE_MS) throw error;
     }
-    await clock.sleep(POLL_MS, signal);
+    await options.pause(POLL_MS);
   }
   throw new CodedError(
     "cancelled",

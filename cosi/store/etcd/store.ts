@@ -15,22 +15,23 @@ import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type CompareSchema,
-  type KeyValue,
   type RequestOpSchema,
 } from "../../../proto/gen/etcd/etcd_pb.ts";
 import type { Kind, Ref } from "../../resource.ts";
-import { RawResource } from "../../state/raw_resource.ts";
+import type { RawResource } from "../../state/raw_resource.ts";
 import { type Codec, createCodec, KEY_CHECK, type StateKeys } from "../codec.ts";
-import { decodeEpochs, encodeEpochs } from "../epochs.ts";
+import { encodeEpochs } from "../epochs.ts";
 import { createEtcdClient, type EtcdClient, type EtcdClientOptions } from "./client.ts";
 import { keepCompacting } from "./compaction.ts";
-import { type EtcdLayout, etcdLayout, rangeEnd } from "./layout.ts";
+import { type EtcdLayout, etcdLayout } from "./layout.ts";
 import { campaign, type Leadership } from "./leadership.ts";
-import { FORMAT, readFormat } from "../format.ts";
-import { decodeNumber, encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
+import { Follower, type FollowerEvents } from "./follower.ts";
+import type { Replica, ReplicaSource } from "./replica.ts";
+import { FORMAT } from "../format.ts";
+import { encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
 import { extendStore, type Store, type StoreBatch, type StoreImage } from "../../state/store.ts";
 
-export interface EtcdStoreOptions extends EtcdClientOptions {
+export interface EtcdStoreOptions extends EtcdClientOptions, FollowerEvents {
   /** The common prefix of all resource keys. */
   readonly prefix?: string | undefined;
   /** The encryption keys. Records are not encrypted when absent. */
@@ -60,9 +61,6 @@ export interface EtcdStoreOptions extends EtcdClientOptions {
 
 const LEASE_TTL_SECONDS = 5;
 
-/** The number of keys loaded per page. Decoding one page must not block the event loop for long. */
-const PAGE = 200;
-
 /** etcd allows 128 operations per transaction, and some are needed for Batuta's own keys. */
 const BATCH_CHANGES = 50;
 
@@ -83,16 +81,25 @@ type Comparison = MessageInitShape<typeof CompareSchema>;
 export async function openEtcdStore(options: EtcdStoreOptions): Promise<Store> {
   const layout = etcdLayout(options.prefix ?? "/cosi");
   const client = createEtcdClient(options);
+  const source = { client, layout, codec: createCodec(options.keys) };
+  const follower = new Follower(source, options);
   try {
     const leadership = await campaign({
       ...options,
       client,
       key: layout.leader,
       ttlSeconds: options.leaseTtlSeconds ?? LEASE_TTL_SECONDS,
+      pause: (ms) => follower.whileLeaderStays(ms),
+      onStandby(active) {
+        options.onStandby?.(active);
+        follower.start();
+      },
     });
+    follower.stop();
     options.onActive?.();
     const { clock = systemClock, compactEveryMs: everyMs, onCompactionError: onError } = options;
-    const store = new EtcdStore(client, layout, createCodec(options.keys), leadership, clock);
+    const read = (): Promise<Replica> => follower.takeAt(leadership.createRevision);
+    const store = new EtcdStore(source, read, leadership, clock);
     if (!everyMs) return store;
     const stop = new AbortController();
     const key = layout.leader;
@@ -105,6 +112,7 @@ export async function openEtcdStore(options: EtcdStoreOptions): Promise<Store> {
       },
     });
   } catch (error) {
+    follower.stop();
     client.close();
     throw error;
   }
@@ -118,131 +126,33 @@ class EtcdStore implements Store {
   readonly #codec: Codec;
   readonly #leadership: Leadership;
   readonly #clock: Clock;
-  readonly #kinds = new Map<string, Kind & KindNumbers>();
+  readonly #read: () => Promise<Replica>;
+  #kinds = new Map<string, Kind & KindNumbers>();
   /** The value of the revision key, absent in a new state. */
   #revision: Uint8Array | undefined;
   #hasKeyCheck = false;
 
   constructor(
-    client: EtcdClient,
-    layout: EtcdLayout,
-    codec: Codec,
+    { client, layout, codec }: ReplicaSource,
+    read: () => Promise<Replica>,
     leadership: Leadership,
     clock: Clock,
   ) {
     this.#client = client;
     this.#layout = layout;
     this.#codec = codec;
+    this.#read = read;
     this.#leadership = leadership;
     this.#clock = clock;
   }
 
   async load(): Promise<StoreImage> {
-    const { own } = this.#layout;
-    const { kvs, header } = await this.#client.range({ key: own, rangeEnd: rangeEnd(own) });
-    const find = (key: Uint8Array): Uint8Array | undefined =>
-      kvs.find((pair) => isSameBytes(pair.key, key))?.value;
-    const format = readFormat(find(this.#layout.format), "the state in etcd");
-    this.#revision = find(this.#layout.revision);
-    this.#checkKey(find(this.#layout.keyCheck));
-    for (const { key, value } of kvs) {
-      const kind = this.#layout.kindOf(key);
-      if (kind === undefined) continue;
-      const numbers = { revision: decodeNumber(value), count: decodeNumber(value, 1) };
-      this.#kinds.set(kindKey(kind), { ...kind, ...numbers });
-    }
-    return {
-      format,
-      revision: decodeNumber(this.#revision),
-      epochs: decodeEpochs(find(this.#layout.epochs) ?? new Uint8Array(0)),
-      kinds: [...this.#kinds.values()],
-      resources: this.#resources(header?.revision ?? 0n),
-    };
-  }
-
-  #checkKey(record: Uint8Array | undefined): void {
-    this.#hasKeyCheck = record !== undefined;
-    if (record === undefined) return;
-    try {
-      this.#codec.open(record);
-    } catch (cause) {
-      throw new CodedError(
-        "failedPrecondition",
-        "Cannot read the state in etcd: it was written with a different state key; check state.key",
-        { cause },
-      );
-    }
-  }
-
-  /** All resources as of one revision of etcd. */
-  async *#resources(revision: bigint): AsyncIterable<readonly RawResource[]> {
-    const found = new Map<string, number>();
-    for await (const kvs of this.#pages(revision)) {
-      const resources = kvs.map((pair) => this.#read(pair));
-      for (const { metadata } of resources) {
-        const key = kindKey(metadata);
-        found.set(key, (found.get(key) ?? 0) + 1);
-      }
-      yield resources;
-    }
-    this.#checkCounts(found);
-  }
-
-  /** The stored pairs of all resources as of one revision of etcd. */
-  async *#pages(revision: bigint): AsyncIterable<readonly KeyValue[]> {
-    const end = rangeEnd(this.#layout.resources);
-    let key = this.#layout.resources;
-    for (let more = true; more;) {
-      const page = await this.#client.range({ key, rangeEnd: end, limit: BigInt(PAGE), revision });
-      more = page.more;
-      const last = page.kvs[page.kvs.length - 1];
-      if (last === undefined) return;
-      // The smallest key that sorts after the last one.
-      key = new Uint8Array(last.key.length + 1);
-      key.set(last.key);
-      yield page.kvs;
-    }
-  }
-
-  #read({ key, value, version }: KeyValue): RawResource {
-    const name = new TextDecoder().decode(key);
-    let resource: RawResource;
-    try {
-      resource = RawResource.fromWire(this.#codec.open(value));
-    } catch (cause) {
-      throw new CodedError(
-        "dataLoss",
-        `Cannot read the state in etcd: the record "${name}" cannot be decrypted or decoded; nothing was changed`,
-        { cause },
-      );
-    }
-    if (!isSameBytes(this.#layout.resource(resource.metadata), key)) {
-      throw new CodedError(
-        "dataLoss",
-        `Cannot read the state in etcd: the record "${name}" contains a different resource than expected for its key, so the state is damaged`,
-      );
-    }
-    // In this layout, the version of the etcd key is the version of the resource. After an import,
-    // the key is younger than its resource.
-    if (resource.metadata.version >= Number(version)) return resource;
-    const metadata = { ...resource.metadata, version: Number(version) };
-    return new RawResource(metadata, resource.protoSpec, resource.yamlSpec);
-  }
-
-  #checkCounts(found: ReadonlyMap<string, number>): void {
-    // A kind that only another program has written has no stored count.
-    for (const [key, count] of found) {
-      const [namespace = "", type = ""] = key.split("\0");
-      if (!this.#kinds.has(key)) this.#kinds.set(key, { namespace, type, revision: 0, count });
-    }
-    for (const [key, { namespace, type, count }] of this.#kinds) {
-      if ((found.get(key) ?? 0) === count) continue;
-      throw new CodedError(
-        "dataLoss",
-        `Cannot read the state in etcd: ${found.get(key) ?? 0} of ${count} resources of ` +
-          `${namespace}/${type} were found; restore etcd from a snapshot, nothing was changed`,
-      );
-    }
+    const replica = await this.#read();
+    const { image, kinds } = replica.release();
+    this.#revision = replica.own(this.#layout.revision);
+    this.#hasKeyCheck = replica.own(this.#layout.keyCheck) !== undefined;
+    this.#kinds = kinds;
+    return image;
   }
 
   async commit(batch: StoreBatch): Promise<void> {

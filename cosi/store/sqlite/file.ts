@@ -151,6 +151,14 @@ export class SqliteFile {
     return found;
   }
 
+  /** Reads all encoded resources of some types. */
+  resourcesOf(types: readonly string[]): Uint8Array[] {
+    const query = this.#database.prepare(
+      "SELECT rowid, value FROM resources WHERE kind IN (SELECT kind FROM kinds WHERE type = ?)",
+    );
+    return types.flatMap((type) => query.all(type).map((row) => this.#open(row)));
+  }
+
   #open(row: Record<string, unknown>): Uint8Array {
     try {
       return this.#codec.open(row.value as Uint8Array);

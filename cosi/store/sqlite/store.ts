@@ -39,6 +39,8 @@ export async function openSqliteStore({ path, keys }: SqliteOptions): Promise<St
         epochs: decodeEpochs(head.epochs),
         kinds: head.kinds,
         resources: readResources(worker),
+        readTypes: async (types) =>
+          unpack(await worker.ask({ op: "types", types: [...types] }) as PackedResources),
       };
     },
     commit: (batch) => worker.commit(batch),
@@ -120,17 +122,21 @@ class SqliteWorker {
 async function* readResources(worker: SqliteWorker): AsyncIterable<readonly RawResource[]> {
   let next = worker.ask({ op: "next" });
   while (true) {
-    const { lengths, wires } = await next as PackedResources;
-    if (lengths.length === 0) return;
+    const packed = await next as PackedResources;
+    if (packed.lengths.length === 0) return;
     // The worker decrypts the next records while this thread decodes the current ones.
     next = worker.ask({ op: "next" });
     next.catch(() => {});
-    const resources: RawResource[] = [];
-    let at = 0;
-    for (const length of lengths) {
-      resources.push(RawResource.fromMessage(wires, at, at + length));
-      at += length;
-    }
-    yield resources;
+    yield unpack(packed);
   }
+}
+
+function unpack({ lengths, wires }: PackedResources): RawResource[] {
+  const resources: RawResource[] = [];
+  let at = 0;
+  for (const length of lengths) {
+    resources.push(RawResource.fromMessage(wires, at, at + length));
+    at += length;
+  }
+  return resources;
 }

@@ -24,6 +24,7 @@ export type SqliteRequest =
     readonly memory: SharedArrayBuffer;
   }
   | { readonly op: "next" }
+  | { readonly op: "types"; readonly types: readonly string[] }
   /** A batch that is too large for the shared mailbox, in a separate buffer. */
   | { readonly op: "commit"; readonly memory: SharedArrayBuffer }
   | { readonly op: "compact" }
@@ -82,6 +83,8 @@ function handle(request: SqliteRequest): FileHead | PackedResources | undefined 
       return file.head();
     case "next":
       return pack(opened().nextResources(PIECE));
+    case "types":
+      return pack(opened().resourcesOf(request.types));
     case "commit":
       opened().commit(readBatch(request.memory));
       return undefined;
