@@ -10,6 +10,7 @@ import { runtimeTelemetry } from "../base/telemetry.ts";
 import { VERSION } from "../base/version.ts";
 import { periodic } from "../cosi/engine/reconciler.ts";
 import { openState, type StateCore } from "../cosi/state/core.ts";
+import { FORMAT } from "../cosi/store/format.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
@@ -19,26 +20,25 @@ import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/call_observer.ts";
 import { openDecompressor } from "./api/compression/open_decompressor.ts";
 import { migrateState } from "./migrations/migrate.ts";
-import { checkRestoredState, keepRevocations } from "./start/after_restore.ts";
+import { checkRestoredState, hasRestoreMarker, keepRevocations } from "./start/after_restore.ts";
 import { startBackupRetention } from "./start/backups.ts";
 import { startAccess } from "./start/access.ts";
 import { startAcme } from "./start/acme.ts";
 import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
-import { openAuditLog } from "./start/audit_log.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground, startReconcilers } from "./start/context.ts";
 import { startKms } from "./start/kms.ts";
-import { openKubernetesAccess } from "./start/kubernetes_access.ts";
+import { type Gateway, GATEWAY_TYPES, startGateway } from "./start/gateway.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { startMachineTokens } from "./start/machine_tokens.ts";
 import { processMetrics, startFleetMetrics } from "./start/fleet_metrics.ts";
 import { createRegistry, engineMetrics, stateMetrics } from "./start/metrics.ts";
 import { startNtp } from "./start/ntp.ts";
 import { openProvision, serveApi } from "./start/ports.ts";
-import { seedState } from "./seed/seed.ts";
+import { findPrivateKey, seedState } from "./seed/seed.ts";
 import { warnOfOmittedCa } from "./seed/site_media.ts";
 import { startControllers } from "./start/controllers.ts";
 import { openStore } from "./start/store.ts";
@@ -161,28 +161,28 @@ async function startParts(
   for (const reason of config.notices) log.warn("configuration notice", { reason });
   const markActive = processMetrics(context.registry);
   const apiPort = await openApiPort(context);
-  const { state, backend } = await startState(context, apiPort);
+  const { state, backend, early } = await startState(context, apiPort, isRestored);
   markActive();
   // Starts after the state, which holds the last confirmed time.
   const ntpPort = startNtp(context);
   const acme = startAcme(context, state);
-  const audit = openAuditLog(context, apiPort.authorizer);
   const material = await seedState(state, context.offers ?? config, {
     version: VERSION,
     random: secureRandom,
     joinUrls: await checkDroppedUrls(state, config, log),
   });
   await keepRevocations(context, state);
+  const gateway = early ?? await startGateway(context, apiPort, state, material.privateKey);
+  const { audit, planes: kubernetes } = gateway;
   warnOfOmittedCa(state, log);
   startAccess(context, apiPort.authorizer, state);
   await startMachineTokens(context, state);
-  const machines = await startMachineChannel(context, state, material);
+  const machines = await startMachineChannel(context, state, gateway.tunnel);
   await startKms(context, state, machines, audit);
   await checkRestoredState(context, state, machines, isRestored);
   await startBackupRetention(context, state);
   const registryPort = context.bundles && await (await import("./start/registry.ts"))
     .startRegistry(context, context.bundles, state, machines.tunnel.net);
-  const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
@@ -192,16 +192,7 @@ async function startParts(
   startFleetMetrics(context, state, machines.talos);
   const provisionPort = openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);
-  const { adminLink } = await serveApi(
-    context,
-    apiPort,
-    state,
-    machines,
-    kubernetes,
-    runtime,
-    writes,
-    audit,
-  );
+  const { adminLink } = await serveApi(context, apiPort, state, machines, gateway, runtime, writes);
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });
@@ -224,7 +215,12 @@ async function startParts(
   };
 }
 
-async function startState(context: Context, apiPort: ApiPort): Promise<WatchedState> {
+/** Also starts the gateway during the load, unless the state is new, restored or of an older format. */
+async function startState(
+  context: Context,
+  apiPort: ApiPort,
+  isRestored: boolean,
+): Promise<WatchedState & { readonly early: Gateway | undefined }> {
   const { config, log, cleanup, registry, fail } = context;
   const ephemeral = new Set(CATALOGUE.filter((type) => type.ephemeral).map(({ type }) => type));
   const opened = await openStore(config, {
@@ -235,15 +231,23 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
       ),
   });
   const { store, backend, isWritable, failedWrites } = watchStore(opened, config.state.kind);
+  // The state closes after the gateway, so a standby finds this server's ports free.
+  const afterGateway = cleanup.use(new AsyncDisposableStack());
+  let early: Gateway | undefined;
+  const start = async (state: StateCore): Promise<void> => {
+    const key = isRestored || hasRestoreMarker(context) ? undefined : findPrivateKey(state);
+    early = key && await startGateway(context, apiPort, state, key);
+  };
   const state = await openState({
     store,
+    early: { types: GATEWAY_TYPES, format: FORMAT, start },
     isEphemeral: (type) => ephemeral.has(type),
     log,
     // Enough for two versions of the statuses of 10,000 machines, for three slow clients at once.
     backlogBytes: 128 << 20,
     onFailure: fail,
   });
-  cleanup.defer(() => state.close());
+  afterGateway.defer(() => state.close());
   await migrateState(state, log);
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
@@ -252,5 +256,5 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
   const ageing = periodic("state.WatchHistories", 5 * 60_000, () => state.ageHistories(30_000));
   startReconcilers(context, state, ageing);
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
-  return { state, backend };
+  return { state, backend, early };
 }

@@ -144,14 +144,19 @@ async function seedJoinToken(
   return { initial: new Secret(initial), current: new Secret(initial) };
 }
 
+/** The server's WireGuard key; `undefined` before its first start. */
+export function findPrivateKey(state: StateCore): Secret | undefined {
+  const key = peekResource(state, ServerIdentity, SIDEROLINK_ID)?.spec.privateKey;
+  return key ? new Secret(key) : undefined;
+}
+
 async function seedIdentity(
   state: StateCore,
   config: Config,
   joinToken: Secret,
   random: RandomBytes,
 ): Promise<ServerMaterial> {
-  const storedKey = peekResource(state, ServerIdentity, SIDEROLINK_ID)?.spec.privateKey ?? "";
-  const privateKey = storedKey === "" ? generateKey(random).privateKey : storedKey;
+  const privateKey = findPrivateKey(state)?.reveal() ?? generateKey(random).privateKey;
   const publicKey = publicKeyOf(privateKey);
   await putResource(state, ServerIdentity, {
     id: SIDEROLINK_ID,

@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts authorization, and the background maintenance of accounts. @module */
+/** Starts the background maintenance of accounts. @module */
 
 import { pruneAccounts, recordUse } from "../../access/accounts/maintenance.ts";
 import { earliestMs } from "../../base/clock.ts";
 import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { Authorizer } from "../api/authorizer.ts";
-import { type Context, inBackground, startReconcilers } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 
 const RECORD_EVERY_MS = 1_000;
 const PRUNE_EVERY_MS = 600_000;
 
-/** Starts authorization and account maintenance. */
+/** Starts account maintenance. */
 export function startAccess(context: Context, authorizer: Authorizer, state: StateCore): void {
-  inBackground(context, authorizer.run(state, context.signal));
   const { clock } = context;
   const recordEveryMs = authorizer.mode === "accounts" ? RECORD_EVERY_MS : PRUNE_EVERY_MS;
   startReconcilers(

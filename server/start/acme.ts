@@ -46,9 +46,20 @@ export function ensureAcmeFiles(config: Config, temporary: Issued): void {
   }
 }
 
+/** Serves the state's certificate, which is newer than this host's copy after a failover. */
+export function installStoredAcme(context: Context, state: StateCore): void {
+  const issued = context.config.acme.enabled ? findIssued(state) : undefined;
+  if (issued !== undefined) install(context, issued);
+}
+
+function install({ config, tlsListeners }: Context, issued: Issued): void {
+  writeCopy(config, issued);
+  for (const listener of tlsListeners) listener.reload();
+}
+
 /** Starts the renewal if ACME is enabled. Only the active server gets this far. */
 export function startAcme(context: Context, state: StateCore): Renewal | undefined {
-  const { config, registry, clock, log, signal, tlsListeners } = context;
+  const { config, registry, clock, log, signal } = context;
   const names = config.acme.enabled ? acmeNamesOf(config) : [];
   scrapedGauge(registry, {
     name: "batuta_acme_certificate_expiry_timestamp_seconds",
@@ -61,15 +72,11 @@ export function startAcme(context: Context, state: StateCore): Renewal | undefin
     add(endMs / 1000, names[0]);
   });
   if (!config.acme.enabled) return undefined;
-  const install = (issued: Issued): void => {
-    writeCopy(config, issued);
-    for (const listener of tlsListeners) listener.reload();
-  };
   const renewal = startRenewal({
     state,
     settings: config.acme,
     names,
-    install,
+    install: (issued) => install(context, issued),
     clock,
     log,
     signal,

@@ -15,6 +15,12 @@ import { type Context, startReconcilers } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { stateFileOf } from "./store.ts";
 
+/** Whether "batuta state restore" has left work for this start. */
+export function hasRestoreMarker({ config }: Context): boolean {
+  const file = stateFileOf(config);
+  return file !== undefined && existsSync(restoreMarkerOf(file.path));
+}
+
 /** Must finish before the server admits a machine or a client. */
 export async function keepRevocations({ config }: Context, state: StateCore): Promise<void> {
   const file = stateFileOf(config);

@@ -32,6 +32,12 @@ import { apiUrlOf, hasApiTls } from "../config/api_url.ts";
 import { type ApiCertificate, openApiCertificate, readConfiguredCa } from "./api_certificate.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 
+/**
+ * The port closes after the state and the tunnel, so open calls can only send what they have. Every
+ * restart with an open stream is longer by this time, in ms.
+ */
+const LAST_RESPONSES_MS = 250;
+
 /** What the port serves. */
 type Apis = Pick<RpcServerOptions, "services" | "divert" | "http">;
 
@@ -92,7 +98,7 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   let reason = "starting";
   let current = serverOf(waitingApis(context, () => reason), () => reason);
   inBackground(context, acceptFor(listener, () => current));
-  cleanup.defer(() => closeRpc(current, listener));
+  cleanup.defer(() => closeRpc(current, listener, LAST_RESPONSES_MS));
   return {
     port: listener.port,
     url,

@@ -13,6 +13,12 @@ import type { Context } from "./context.ts";
 const ID = "clock";
 const ROUND_MS = 5_000;
 
+/** Gives the clock the last confirmed time. Must precede everything that deletes by age. */
+export function resumeClock({ clock }: Pick<Context, "clock">, state: StateCore): void {
+  const stored = peekResource(state, ClockCheckpoint, ID)?.spec.time;
+  if (stored !== undefined) clock.resumeFrom(instantMs(stored));
+}
+
 /**
  * Loads the checkpoint at once, and updates it hourly until the server stops.
  *
@@ -24,8 +30,7 @@ export async function keepClockCheckpoint(
   state: StateCore,
   isWritable: () => boolean,
 ): Promise<void> {
-  const stored = peekResource(state, ClockCheckpoint, ID)?.spec.time;
-  if (stored !== undefined) clock.resumeFrom(instantMs(stored));
+  resumeClock({ clock }, state);
   let writtenMs = clock.confirmedMs();
   while (!signal.aborted) {
     const confirmedMs = clock.confirmedMs();

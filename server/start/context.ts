@@ -67,9 +67,13 @@ export interface Context {
 const DRAIN_MS = 2_000;
 
 /** Stops accepting, lets calls finish and closes. */
-export async function closeRpc(server: RpcServer, listener: StreamListener): Promise<void> {
+export async function closeRpc(
+  server: RpcServer,
+  listener: StreamListener,
+  drainMs: number = DRAIN_MS,
+): Promise<void> {
   listener.close();
-  await server.drain(DRAIN_MS);
+  await server.drain(drainMs);
   server.close();
 }
 

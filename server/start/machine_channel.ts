@@ -9,6 +9,7 @@
 
 import { systemClock } from "../../base/clock.ts";
 import type { PortRange } from "../../base/port_range.ts";
+import type { Secret } from "../../base/redact.ts";
 import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
@@ -34,7 +35,6 @@ import { createLinkMonitor, type LinkMonitor } from "../join/link_monitor.ts";
 import { createMachineReports } from "../sessions/reports.ts";
 import { machineStoreMetrics } from "./metrics.ts";
 import { CACHED_KINDS } from "../sessions/kinds.ts";
-import type { ServerMaterial } from "../seed/seed.ts";
 import { createTalosCache, type TalosCache } from "../sessions/talos_cache.ts";
 import { createLiveness } from "../join/liveness.ts";
 import { createQuarantine, type Quarantine } from "../join/quarantine.ts";
@@ -58,17 +58,14 @@ export interface MachineChannel {
   readonly logs: Pick<MachineStore, "readLog" | "readEvents" | "usage">;
 }
 
-/** Starts the tunnel, with the listeners and clients that use it. */
-export async function startMachineChannel(
-  context: Context,
-  state: StateCore,
-  material: ServerMaterial,
-): Promise<MachineChannel> {
-  const { config, log, observer, telemetry, cleanup, signal, fail } = context;
-  const clock = systemClock;
+/** Starts the tunnel, without peers. */
+export async function openTunnel(
+  { config, log, cleanup, fail }: Context,
+  privateKey: Secret,
+): Promise<PacketTunnel> {
   const tunnel = config.wireguard.enabled
     ? await startTunnel({
-      privateKey: material.privateKey.reveal(),
+      privateKey: privateKey.reveal(),
       port: config.wireguard.port,
       address: SERVER_ADDRESS,
       openPorts: openPorts(config),
@@ -80,6 +77,17 @@ export async function startMachineChannel(
     : noTunnel();
   cleanup.defer(() => tunnel.close());
   tunnel.failed.catch(fail);
+  return tunnel;
+}
+
+/** Starts the listeners and clients that use the tunnel. */
+export async function startMachineChannel(
+  context: Context,
+  state: StateCore,
+  tunnel: PacketTunnel,
+): Promise<MachineChannel> {
+  const { config, log, observer, telemetry, cleanup, signal } = context;
+  const clock = systemClock;
   const monitor = createLinkMonitor({ state, peers: tunnel.peers, clock });
   inBackground(context, monitor.run(signal));
   const sessions = createTalosSessions({ net: tunnel.net, log, telemetry });

@@ -47,8 +47,7 @@ import { acmeFilesOf } from "./acme.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import type { WritePath } from "./change_sets.ts";
 import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
-import type { KubernetesAccess } from "./kubernetes_access.ts";
-import { startKubernetesProxy } from "./kubernetes_proxy.ts";
+import type { Gateway } from "./gateway.ts";
 import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
@@ -156,10 +155,9 @@ export async function serveApi(
   apiPort: ApiPort,
   state: StateCore,
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
-  planes: KubernetesAccess,
+  { planes, proxy: kubernetes, audit }: Gateway,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
   { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
-  audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
   const { authorizer } = apiPort;
@@ -169,7 +167,6 @@ export async function serveApi(
   const talosParts = { net: tunnel.net, policy, talos: machines, kubernetes: planes.api };
   const talos = openTalosAccess(context, apiPort, state, talosParts);
   const signIn = startSignIn(context, apiPort, state);
-  const kubernetes = await startKubernetesProxy(context, apiPort, state, planes, { tunnel, audit });
   const common = { state, authorizer, clock: systemClock };
   const { requests } = gitSources;
   await apiPort.handTo({

@@ -4,7 +4,7 @@
 
 import { enrol, type Enrolled } from "../../access/accounts/testing.ts";
 import type { Signer } from "../../access/signature/signer.ts";
-import { silentLogger } from "../../base/log.ts";
+import { type Logger, silentLogger } from "../../base/log.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
@@ -33,7 +33,10 @@ export interface Secured extends Server, AsyncDisposable {
 }
 
 /** Starts the server on loopback. `document` overrides top-level configuration keys. */
-export async function startSecured(document: Record<string, unknown> = {}): Promise<Secured> {
+export async function startSecured(
+  document: Record<string, unknown> = {},
+  log: Logger = silentLogger,
+): Promise<Secured> {
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
@@ -46,7 +49,7 @@ export async function startSecured(document: Record<string, unknown> = {}): Prom
     serviceAccountKeyType: "ecdsa-p256",
     ...document,
   }));
-  const server = await startServer(config, { log: silentLogger });
+  const server = await startServer(config, { log });
   const authority = `127.0.0.1:${server.apiPort}`;
   const channels: Channel[] = [];
   const connect = (signer?: Pick<Signer, "sign">): Connection => {
