@@ -110,6 +110,7 @@ export function clusterBootstrapStatusController(
     output: ClusterBootstrapStatus,
     plansTeardown: true,
     actTimeoutMs: TRANSFER_MS,
+    skipsUnchanged: true,
     gather: async (cluster, reader, options) => ({
       ...await gatherReady(talos, cluster, reader, options),
       nowMs: clock.nowMs(),

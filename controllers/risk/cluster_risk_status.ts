@@ -39,6 +39,7 @@ export function clusterRiskStatusController(
     inputs: { ...INPUTS, pending },
     output: ClusterRiskStatus,
     debounceMs: 200,
+    skipsUnchanged: true,
     gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
     plan: (_cluster, facts) => planClusterRiskStatus(facts),
     act: (_cluster, ids, { signal }) => teardown.tearDown(RiskAcknowledgement, ids, { signal }),

@@ -58,6 +58,7 @@ export function machineVolumeStatusController(
     inputs: INPUTS,
     output: MachineVolumeStatus,
     keepsPrimary: false,
+    skipsUnchanged: true,
     gather: async (_machine, _reader, { inputs, signal }) => ({
       observation: await observe(talos, inputs, signal),
     }),

@@ -71,6 +71,7 @@ export function machineSetSlotsController(
     primary: MachineSet,
     inputs: INPUTS,
     output: MachineSetSlots,
+    skipsUnchanged: true,
     gather: async (set, reader, { inputs, signal }) => {
       granted.delete(set.metadata.id);
       const facts = await gatherSlotFacts(set, inputs, reader, clock);

@@ -19,16 +19,17 @@ import { createCollectorWork } from "./collect.ts";
 import type { DerivingController } from "./declaration.ts";
 import { createTransformWork } from "./derive.ts";
 import { classifyFailure, failureReason } from "./failures.ts";
+import type { Finalizers } from "./finalizers.ts";
 import type { ItemResult } from "./item.ts";
 import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
 import type { Slicer } from "../../base/slicer.ts";
-import { createReader } from "./state_reader.ts";
+import { createReaderFactory } from "./state_reader.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
 import { type Subscription, subscriptionsOf } from "./subscriptions.ts";
-import type { Requeuer } from "./triggers.ts";
+import type { Cause, Requeuer } from "./triggers.ts";
 import type { ItemWait, WaitRegistry } from "./waits.ts";
 import type { Work } from "./work.ts";
 import { WorkQueue } from "./work_queue.ts";
@@ -43,8 +44,10 @@ export interface RunShared {
   readonly tracer: Tracer;
   readonly timers: TimerQueue;
   readonly slicer: Slicer;
+  readonly finalizers: Finalizers;
   readonly waits: WaitRegistry;
   readonly backoff: BackoffBounds;
+  readonly verifiesSkips: boolean;
   readonly signal: AbortSignal;
   readonly onFatal: (error: unknown) => void;
 }
@@ -75,7 +78,8 @@ export class ControllerRun {
   readonly #stopped = new Set<string>();
   /** The items that are about to be retried after a write conflict. */
   readonly #conflicted = new Set<string>();
-  readonly #wakes: Requeuer;
+  /** Why each item is queued. The keys of lookups start with a null character. */
+  readonly #causes = new Map<string, Cause>();
   #isStarted = false;
   #lastResynced = "";
   #background: Promise<void> = Promise.resolve();
@@ -97,16 +101,6 @@ export class ControllerRun {
       concurrency: MAPPINGS_AT_ONCE,
       run: (key) => this.#map(key),
     });
-    const state: State & Partial<StateView> = shared.state;
-    this.#wakes = {
-      item: (id, later) => this.#queue.add(id, later),
-      concerned: (id) => {
-        if (this.#mayExist(id)) this.#queue.add(id);
-      },
-      labelled: (label, value) => this.#mappings.add(`${label}\0${value}`),
-      everything: () => this.#mappings.add(EVERYTHING),
-      outputOf: (id) => state.peek?.(refOf(controller.output.type, id)),
-    };
   }
 
   get name(): string {
@@ -137,7 +131,7 @@ export class ControllerRun {
 
   /** The kinds that this controller watches. */
   get subscriptions(): readonly Subscription[] {
-    return subscriptionsOf(this.#controller, this.#wakes);
+    return subscriptionsOf(this.#controller, (cause) => this.#requeuer(cause));
   }
 
   /** Starts the queues. The watches must be established first. */
@@ -146,10 +140,9 @@ export class ControllerRun {
     this.#queue.start();
     this.#mappings.start();
     const controller = this.#controller;
-    if (controller.shape !== "collector") {
-      controller.listen?.(this.#wakes.concerned, this.#shared.signal);
-    }
-    this.#background = this.#work.run?.(this.#shared.signal, (id) => this.#queue.add(id)) ??
+    const { item, concerned } = this.#requeuer("external");
+    if (controller.shape !== "collector") controller.listen?.(concerned, this.#shared.signal);
+    this.#background = this.#work.run?.(this.#shared.signal, item) ??
       this.#background;
   }
 
@@ -165,13 +158,46 @@ export class ControllerRun {
     }
     for (const id of ids) {
       // A running reconcile may yet fail permanently, and must then not be repeated.
-      if (!this.#stopped.has(id) && !this.#queue.isActive(id)) this.#queue.add(id, true);
+      if (!this.#stopped.has(id) && !this.#queue.isActive(id)) this.#add(id, "resync", true);
     }
   }
 
   /** Waits for the running reconciles; the shared signal must have aborted. */
   async stop(): Promise<void> {
     await Promise.all([this.#queue.close(), this.#mappings.close(), this.#background]);
+  }
+
+  #requeuer(cause: Cause): Requeuer {
+    const state: State & Partial<StateView> = this.#shared.state;
+    const lookUp = (key: string): void => {
+      this.#noteCause(`\0${key}`, cause);
+      this.#mappings.add(key);
+    };
+    return {
+      item: (id, later) => this.#add(id, cause, later),
+      concerned: (id) => {
+        if (this.#mayExist(id)) this.#add(id, cause);
+      },
+      labelled: (label, value) => lookUp(`${label}\0${value}`),
+      everything: () => lookUp(EVERYTHING),
+      outputOf: (id) => state.peek?.(refOf(this.#controller.output.type, id)),
+    };
+  }
+
+  #add(id: string, cause: Cause, later = false): void {
+    this.#noteCause(id, cause);
+    this.#queue.add(id, later);
+  }
+
+  /** Keeps the first cause, unless the new one forbids a skip. */
+  #noteCause(key: string, cause: Cause): void {
+    if (typeof cause === "string" || !this.#causes.has(key)) this.#causes.set(key, cause);
+  }
+
+  #takeCause(key: string): Cause {
+    const cause = this.#causes.get(key) ?? "retry";
+    this.#causes.delete(key);
+    return cause;
   }
 
   /**
@@ -186,12 +212,13 @@ export class ControllerRun {
   }
 
   async #map(key: string): Promise<number | undefined> {
+    const cause = this.#takeCause(`\0${key}`);
     try {
       const [label = "", value] = key.split("\0");
       const ids = value === undefined
         ? await this.#work.allIds()
         : await this.#work.labelledIds(label, value);
-      for (const id of ids) this.#queue.add(id);
+      for (const id of ids) this.#add(id, cause);
       this.#attempts.delete(`\0${key}`);
       return undefined;
     } catch (error) {
@@ -208,7 +235,11 @@ export class ControllerRun {
   async #reconcile(id: string): Promise<number | undefined> {
     const { metrics, signal } = this.#shared;
     this.#conflicted.delete(id);
+    const cause = this.#takeCause(id);
+    const isUnchanged = typeof cause !== "string" && this.#work.isUnchanged?.(id, signal);
+    if (isUnchanged && await isUnchanged) return void metrics.countSkip(this.name);
     metrics.countWakeup(this.name);
+    metrics.countCause(this.name, typeof cause === "string" ? cause : cause.type);
     metrics.observeQueueDepth(this.name, this.#queue.depth);
     const startMs = performance.now();
     const observe = (outcome: ReconcileOutcome): void =>
@@ -218,7 +249,7 @@ export class ControllerRun {
       const result = await this.#shared.tracer.span(
         "reconcile",
         attributes,
-        () => this.#work.reconcile(id, signal),
+        () => this.#work.reconcile(id, signal, cause === "resync"),
       );
       this.#succeeded(id, result);
       observe(result.waiting === undefined ? "done" : "waiting");
@@ -308,21 +339,22 @@ function createWork(controller: Controller, shared: RunShared): Work {
   const onWrite = (): void => metrics.countWrite(name);
   const types = controller.mapped.map(({ type }) => type);
   if (controller.shape !== "collector") types.push(controller.primary);
-  const reader = createReader({ state, controller: name, types, onRead });
-  const writer = new StateWriter({ state, name, onWrite });
+  const readerOf = createReaderFactory({ state, controller: name, types, onRead });
+  const writer = new StateWriter({ state, name, onWrite, finalizers: shared.finalizers });
   const outputs = new Outputs({ state, writer, name, declaration: controller.output, onRead });
   return controller.shape === "collector"
     ? createCollectorWork({
       ...shared,
       controller,
-      reader,
+      reader: readerOf(),
       outputs,
       onCrash: () => metrics.countCrash(name),
     })
     : createTransformWork({
       controller,
       state,
-      reader,
+      readerOf,
+      onWrongSkip: shared.verifiesSkips ? shared.onFatal : undefined,
       writer,
       outputs,
       timers,

@@ -12,7 +12,8 @@ export function createTransformWork(options: ItemOptions): Work {
   const item = new Item(options);
   const { state, controller: { name, primary, output } } = options;
   return {
-    reconcile: (id, signal) => item.reconcile(id, signal),
+    reconcile: (id, signal, isResync) => item.reconcile(id, signal, isResync),
+    isUnchanged: (id, signal) => item.isUnchanged(id, signal),
     allIds: async () => {
       const ids = new Set(idsOf(await state.list(primary)));
       // The primary of an output may have been deleted while the server was down.

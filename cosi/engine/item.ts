@@ -10,6 +10,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Awaitable } from "../../base/awaitable.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
@@ -17,14 +18,17 @@ import type { Desired, Plan, PlanMany, Wait, Write, WriteMany } from "../plan.ts
 import type { Reader } from "../reader.ts";
 import { readInputs } from "../inputs.ts";
 import { EngineReason } from "../reasons.ts";
-import type { Ref, Resource, ResourceType } from "../resource.ts";
+import { type Ref, refOf, type Resource, type ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
 import { decoded, findRaw } from "../typed.ts";
 import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
+import { ExpiringMap, type GenerationLimits } from "./expiring_map.ts";
 import { BrokenInvariant } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
+import { isCurrent, ReadRecorder, type ReadSet } from "./read_set.ts";
+import type { ReaderFactory } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
@@ -44,7 +48,7 @@ export interface ItemResult {
 export interface ItemOptions {
   readonly controller: DerivingController;
   readonly state: State;
-  readonly reader: Reader<ResourceType>;
+  readonly readerOf: ReaderFactory;
   readonly writer: StateWriter;
   readonly outputs: Outputs;
   readonly timers: TimerQueue;
@@ -52,6 +56,8 @@ export interface ItemOptions {
   readonly onRead: () => void;
   /** Called when a call to an external system starts for an item. */
   readonly onCall: (id: string, call: "act" | "finalize") => void;
+  /** If present, each skip is verified by planning again. */
+  readonly onWrongSkip: ((error: Error) => void) | undefined;
 }
 
 type AnyPlan = Plan<ResourceType, unknown> | PlanMany<ResourceType, unknown>;
@@ -60,43 +66,123 @@ type AnyWrite = Write<ResourceType, unknown> | WriteMany<ResourceType, unknown>;
 const DONE: ItemResult = {};
 const NONE: ReadonlySet<string> = new Set();
 
+/** What a reconcile has read, and what it left in the state. */
+interface Outcome {
+  readonly reads: ReadSet;
+  /** The number of outputs; absent if the plan left them alone. */
+  readonly outputs: number | undefined;
+  /** The resources that must have the controller's finalizer. */
+  readonly held: readonly Ref[];
+  /** Nothing of the item is left, so the deletion of its primary needs no reconcile. */
+  readonly isReleased: boolean;
+  /** Kept only if skips are verified. */
+  readonly plan: AnyPlan | undefined;
+}
+
+/** Changes come in bursts, so only recent outcomes are worth their memory. */
+const OUTCOMES_KEPT: GenerationLimits = { ms: 60_000, entries: 1_024 };
+
 /** Reconciles the items of one controller. */
 export class Item {
   readonly #options: ItemOptions;
+  readonly #outcomes: ExpiringMap<Outcome>;
 
   constructor(options: ItemOptions) {
     this.#options = options;
+    this.#outcomes = new ExpiringMap(options.timers, OUTCOMES_KEPT);
   }
 
   /** Moves one item toward its desired state. */
-  async reconcile(id: string, signal: AbortSignal): Promise<ItemResult> {
-    const { controller, timers } = this.#options;
-    const deadline = new Deadline({ timers, timeoutMs: controller.actTimeoutMs, signal });
-    try {
-      return await new Run(this.#options, id, deadline).reconcile();
-    } finally {
-      deadline.release();
+  async reconcile(id: string, signal: AbortSignal, isResync: boolean): Promise<ItemResult> {
+    const isTracked = this.#options.controller.skipsUnchanged && !isResync;
+    this.#outcomes.delete(id);
+    using run = new Run(this.#options, id, signal, isTracked ? new ReadRecorder() : undefined);
+    const result = await run.reconcile();
+    // A plan that asks for a retry depends on the time or on an external system.
+    const outcome = result.retryAfterMs === undefined ? run.outcome() : undefined;
+    if (outcome !== undefined) this.#outcomes.set(id, outcome);
+    return result;
+  }
+
+  /** Whether a reconcile would repeat the last one, and so change nothing. */
+  isUnchanged(id: string, signal: AbortSignal): Awaitable<boolean> {
+    const outcome = this.#outcomes.get(id);
+    // After an error the reconcile runs, and reports the error if it persists.
+    return outcome !== undefined && this.#check(id, outcome, signal).catch(() => false);
+  }
+
+  async #check(id: string, outcome: Outcome, signal: AbortSignal): Promise<boolean> {
+    const { controller: { name, primary }, state, outputs, onWrongSkip } = this.#options;
+    if (outcome.isReleased && await findRaw(state, refOf(primary, id)) === undefined) {
+      return (await outputs.of(id)).size === 0;
     }
+    if (!await isCurrent(outcome.reads, state)) return false;
+    for (const ref of outcome.held) {
+      const raw = await findRaw(state, ref);
+      if (!raw?.metadata.finalizers.includes(name)) return false;
+    }
+    if (outcome.outputs !== undefined) {
+      const stored = await outputs.of(id);
+      if (stored.size !== outcome.outputs) return false;
+      if (stored.values().some(({ metadata }) => metadata.phase !== "running")) return false;
+    }
+    if (outcome.plan === undefined) return true;
+    using run = new Run(this.#options, id, signal);
+    if (isDeepStrictEqual(await run.dryRun(), outcome.plan)) return true;
+    if (await isCurrent(outcome.reads, state)) {
+      const message = `Controller "${name}" has a new plan for "${id}" without a changed input: ` +
+        "return retryAfterMs, or set skipsUnchanged to false";
+      onWrongSkip?.(new BrokenInvariant(message));
+    }
+    return false;
   }
 }
 
 /** One reconcile of one item. */
-class Run {
+class Run implements Disposable {
   readonly #options: ItemOptions;
   readonly #id: string;
   readonly #deadline: Deadline;
+  readonly #recorder: ReadRecorder | undefined;
+  readonly #reader: Reader<ResourceType>;
+  #held: readonly Ref[] = [];
+  #isReleased = false;
+  #outputs: number | undefined;
+  #planned: AnyPlan | undefined;
 
-  constructor(options: ItemOptions, id: string, deadline: Deadline) {
+  constructor(options: ItemOptions, id: string, signal: AbortSignal, recorder?: ReadRecorder) {
+    const { controller, timers, readerOf } = options;
     this.#options = options;
     this.#id = id;
-    this.#deadline = deadline;
+    this.#deadline = new Deadline({ timers, timeoutMs: controller.actTimeoutMs, signal });
+    this.#recorder = recorder;
+    this.#reader = readerOf(recorder);
+  }
+
+  [Symbol.dispose](): void {
+    this.#deadline.release();
+  }
+
+  /** The outcome, if the reconcile depended only on its reads and is complete. */
+  outcome(): Outcome | undefined {
+    const reads = this.#recorder?.finish();
+    const plan = this.#options.onWrongSkip && this.#planned;
+    return reads &&
+      { reads, outputs: this.#outputs, held: this.#held, isReleased: this.#isReleased, plan };
+  }
+
+  /** Plans without acting or writing. */
+  async dryRun(): Promise<AnyPlan> {
+    const primary = await this.#reader.get(this.#options.controller.primary, this.#id);
+    return this.#plan(primary, await this.#gather(primary));
   }
 
   async reconcile(): Promise<ItemResult> {
     const { controller } = this.#options;
     const raw = await this.#find(controller.primary);
+    const read = this.#recorder?.add(controller.primary, this.#id, raw);
     if (raw === undefined) return await this.#sweep();
-    const primary = decoded(controller.primary, raw);
+    const primary = read?.decode(controller.primary, raw) ?? decoded(controller.primary, raw);
     const isHeld = raw.metadata.finalizers.includes(controller.name);
     const inputs = controller.mapped.some(({ held }) => held) ? await this.#heldInputs() : [];
     const isJoining = controller.joinsTeardown === true && raw.metadata.phase === "tearingDown";
@@ -104,9 +190,10 @@ class Run {
       // Without the finalizer, the primary may be deleted at any moment, so no new work starts.
       const mayPlan = controller.plansTeardown && (isHeld || isJoining || !controller.keepsPrimary);
       if (!mayPlan) return await this.#release(raw, primary);
+      if (isHeld) this.#held = [raw.metadata];
     }
     const facts = await this.#gather(primary);
-    const plan = this.#plan(primary, facts);
+    const plan = this.#planned = this.#plan(primary, facts);
     switch (plan.kind) {
       case "wait":
         return waitingFor(plan);
@@ -126,7 +213,8 @@ class Run {
   async #sweep(): Promise<ItemResult> {
     const { outputs } = this.#options;
     const remaining = await outputs.removeAll(this.#id);
-    if (remaining.length > 0) return blockedBy(remaining);
+    if (remaining.length > 0) return this.#blockedBy(remaining);
+    this.#outputs = 0;
     await this.#letGoInputs();
     return DONE;
   }
@@ -134,7 +222,8 @@ class Run {
   async #release(raw: RawResource, primary: Resource<ResourceType>): Promise<ItemResult> {
     const { controller, outputs, writer } = this.#options;
     const remaining = await outputs.removeAll(this.#id);
-    if (remaining.length > 0) return blockedBy(remaining);
+    if (remaining.length > 0) return this.#blockedBy(remaining);
+    this.#outputs = 0;
     // Without the finalizer, `act` has never run, so there is nothing to undo.
     const mustFinalize = raw.metadata.finalizers.includes(controller.name);
     if (mustFinalize && controller.finalize !== undefined) {
@@ -150,6 +239,7 @@ class Run {
     }
     await this.#letGoInputs();
     if (mustFinalize) await writer.removeFinalizer(raw);
+    this.#isReleased = raw.metadata.phase !== "running";
     return DONE;
   }
 
@@ -171,7 +261,7 @@ class Run {
         throw new BrokenInvariant(`Controller "${controller.name}" plans an action but has no act`);
       }
       // Do not act while a desired output is still being deleted: the two would be inconsistent.
-      if ([...desired.keys()].some((id) => blocked.has(id))) return blockedBy(remaining);
+      if ([...desired.keys()].some((id) => blocked.has(id))) return this.#blockedBy(remaining);
       const { signal } = this.#deadline;
       const result = await this.#call(
         "act",
@@ -180,7 +270,8 @@ class Run {
       observed = result as Record<string, unknown> | undefined;
     }
     await this.#writeAll(desired, stored, blocked, observed);
-    if (remaining.length > 0) return blockedBy(remaining);
+    if (remaining.length > 0) return this.#blockedBy(remaining);
+    this.#outputs = desired.size;
     const { waiting, blockers, retryAfterMs } = plan;
     return {
       ...(blockers === undefined ? {} : { blockers }),
@@ -216,16 +307,22 @@ class Run {
     return new Map([[id, plan]]);
   }
 
+  #blockedBy(remaining: readonly RawResource[]): ItemResult {
+    this.#recorder?.invalidate();
+    return blockedBy(remaining);
+  }
+
   /** Traces and reports a call to an external system. */
   #call<T>(name: "act" | "finalize", call: () => Promise<T>): Promise<T> {
     const { controller, tracer, onCall } = this.#options;
+    this.#recorder?.invalidate();
     onCall(this.#id, name);
     return tracer.span(name, { controller: controller.name, id: this.#id }, call);
   }
 
   async #gather(primary: Resource<ResourceType>): Promise<object> {
-    const { controller, reader } = this.#options;
-    const deadline = this.#deadline;
+    const { controller } = this.#options;
+    const [reader, deadline] = [this.#reader, this.#deadline];
     const inputs = await readInputs(controller.inputs, primary, reader);
     if (controller.gather === undefined) return inputs;
     // The signal is created lazily, because most controllers do not use it.
@@ -257,8 +354,9 @@ class Run {
     const { controller, writer } = this.#options;
     for (const resource of resources) {
       const { phase, finalizers } = resource.metadata;
-      if (phase !== "running" || finalizers.includes(controller.name)) continue;
-      await writer.addFinalizer(resource);
+      if (phase !== "running") continue;
+      this.#held = this.#held.concat(resource.metadata);
+      if (!finalizers.includes(controller.name)) await writer.addFinalizer(resource);
     }
   }
 
@@ -273,6 +371,7 @@ class Run {
     for (const { type, held } of this.#options.controller.mapped) {
       if (!held) continue;
       const input = await this.#find(type);
+      this.#recorder?.add(type, this.#id, input);
       if (input !== undefined) inputs.push(input);
     }
     return inputs;

@@ -6,12 +6,16 @@
  * @module
  */
 
-/** Receives the engine's metrics. The controller's name is the only label. */
+/** Receives the engine's metrics. */
 export interface EngineMetrics {
   /** `batuta_controller_crashes_total`: broken invariants and failed attempts of a collector. */
   countCrash(controller: string): void;
   /** `batuta_controller_wakeups_total`: reconciles begun. */
   countWakeup(controller: string): void;
+  /** `batuta_controller_triggers_total`: reconciles begun, by what queued them. */
+  countCause(controller: string, cause: string): void;
+  /** `batuta_controller_skips_total`: reconciles skipped, because their inputs were unchanged. */
+  countSkip(controller: string): void;
   /** `batuta_controller_reads_total`: reads of the state. */
   countRead(controller: string): void;
   /** `batuta_controller_writes_total`: writes to the state that succeeded. */
@@ -29,6 +33,8 @@ export type ReconcileOutcome = "done" | "waiting" | "failed";
 export const noMetrics: EngineMetrics = {
   countCrash: () => {},
   countWakeup: () => {},
+  countCause: () => {},
+  countSkip: () => {},
   countRead: () => {},
   countWrite: () => {},
   observeQueueDepth: () => {},

@@ -14,6 +14,7 @@ import type { State } from "../state/state.ts";
 import { type BackoffBounds, ControllerRun, type RunShared } from "./controller_run.ts";
 import { requireCompatible } from "./dependencies.ts";
 import { destroyer } from "./destroyer.ts";
+import { Finalizers } from "./finalizers.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
 import { Slicer } from "../../base/slicer.ts";
@@ -56,6 +57,8 @@ export interface RuntimeOptions {
   readonly stopMs?: number;
   /** How long controllers may run before they yield to the event loop, in milliseconds. */
   readonly sliceMs?: number;
+  /** For tests: plans each skipped reconcile anyway, and calls `onFatal` if the plan is new. */
+  readonly verifiesSkips?: boolean;
   /**
    * Called after an internal error of the engine. The process must exit, because the engine's state
    * is unknown. By default, the error is thrown as an uncaught exception.
@@ -167,8 +170,10 @@ function createShared(
     tracer: options.tracer ?? noTracer,
     timers: new TimerQueue(clock),
     slicer: new Slicer({ sliceMs: options.sliceMs ?? SLICE_MS, between: nextTimerTick }),
+    finalizers: new Finalizers(options.state),
     waits: new WaitRegistry(onWaitChanged),
     backoff: options.backoff ?? BACKOFF,
+    verifiesSkips: options.verifiesSkips ?? false,
     signal,
     onFatal: options.onFatal ?? throwUncaught,
   };

@@ -9,14 +9,12 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { Desired } from "../plan.ts";
-import type { ResourceType } from "../resource.ts";
+import type { Ref, ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
-import { createResource, draftOf, findRaw, hasContent } from "../typed.ts";
-import { staleIfConflict, StaleRead } from "./failures.ts";
-
-/** The attempts of a finalizer edit after write conflicts. Then the whole reconcile is retried. */
-const FINALIZER_ATTEMPTS = 10;
+import { createResource, draftOf, hasContent } from "../typed.ts";
+import { staleIfConflict } from "./failures.ts";
+import { Finalizers } from "./finalizers.ts";
 
 /** The dependencies of a {@linkcode StateWriter}. */
 export interface WriterOptions {
@@ -24,15 +22,19 @@ export interface WriterOptions {
   /** The controller's name: owner of its outputs, finalizer on its inputs. */
   readonly name: string;
   readonly onWrite: () => void;
+  /** Writers that share this merge their edits of finalizers. */
+  readonly finalizers?: Finalizers;
 }
 
 /** Writes on behalf of one controller. */
 export class StateWriter {
   readonly #state: State;
+  readonly #finalizers: Finalizers;
   readonly #name: string;
   readonly #onWrite: () => void;
 
-  constructor({ state, name, onWrite }: WriterOptions) {
+  constructor({ state, name, onWrite, finalizers = new Finalizers(state) }: WriterOptions) {
+    this.#finalizers = finalizers;
     this.#state = state;
     this.#name = name;
     this.#onWrite = onWrite;
@@ -57,79 +59,48 @@ export class StateWriter {
     }
   }
 
-  /** Tears down an output and deletes it if it has no finalizers. Returns true when it is gone. */
-  async remove(stored: RawResource): Promise<boolean> {
-    const { phase, finalizers } = stored.metadata;
-    const owner = this.#name;
+  /** Deletes an output, or tears it down if it has finalizers. Returns true when it is gone. */
+  async remove({ metadata }: RawResource): Promise<boolean> {
     try {
-      if (phase === "running") {
-        const ready = await this.#state.teardown(stored.metadata, { owner });
-        this.#onWrite();
-        if (!ready) return false;
-      } else if (finalizers.length > 0) {
-        return false;
-      }
-      await this.#state.destroy(stored.metadata, { owner });
+      if (metadata.finalizers.length === 0 && await this.#destroy(metadata)) return true;
+      if (metadata.phase !== "running") return false;
+      const isReady = await this.#state.teardown(metadata, { owner: this.#name });
       this.#onWrite();
-      return true;
+      return isReady && await this.#destroy(metadata);
     } catch (error) {
       if (codeOf(error) === "notFound") return true;
-      // A finalizer was added concurrently. Its removal requeues the item.
-      if (codeOf(error) === "conflict") return false;
       throw error;
     }
   }
 
+  /** Returns false if a finalizer was added concurrently. */
+  async #destroy(ref: Ref): Promise<boolean> {
+    try {
+      await this.#state.destroy(ref, { owner: this.#name });
+    } catch (error) {
+      if (codeOf(error) === "conflict") return false;
+      throw error;
+    }
+    this.#onWrite();
+    return true;
+  }
+
   /** Adds the controller's finalizer. Throws `StaleRead` if the resource is no longer running. */
-  async addFinalizer(stored: RawResource): Promise<void> {
-    await this.#editFinalizers(stored, (current) => {
-      if (current === undefined || current.metadata.phase !== "running") {
-        throw new StaleRead(
-          `Cannot add a finalizer to "${stored.metadata.id}": it is being deleted`,
-        );
-      }
-      const { finalizers } = current.metadata;
-      // Unlike a spread, `concat` reserves no spare capacity in the stored array.
-      return finalizers.includes(this.#name) ? undefined : finalizers.concat(this.#name);
+  addFinalizer({ metadata }: RawResource): Promise<void> {
+    return this.#finalizers.edit(metadata, {
+      name: this.#name,
+      isAdded: true,
+      onWrite: this.#onWrite,
     });
   }
 
   /** Removes the controller's finalizer from a resource, if it is present. */
-  async removeFinalizer(stored: RawResource): Promise<void> {
-    await this.#editFinalizers(stored, (current) => {
-      const finalizers = current?.metadata.finalizers ?? [];
-      return finalizers.includes(this.#name)
-        ? finalizers.filter((finalizer) => finalizer !== this.#name)
-        : undefined;
+  removeFinalizer({ metadata }: RawResource): Promise<void> {
+    return this.#finalizers.edit(metadata, {
+      name: this.#name,
+      isAdded: false,
+      onWrite: this.#onWrite,
     });
-  }
-
-  async #editFinalizers(
-    stored: RawResource,
-    edit: (current: RawResource | undefined) => readonly string[] | undefined,
-  ): Promise<void> {
-    let current: RawResource | undefined = stored;
-    for (let attempt = 0; attempt < FINALIZER_ATTEMPTS; attempt++) {
-      const finalizers = edit(current);
-      if (finalizers === undefined || current === undefined) return;
-      const { metadata, protoSpec, yamlSpec }: RawResource = current;
-      const addsFinalizer = finalizers.length > metadata.finalizers.length;
-      try {
-        await this.#state.update(
-          { metadata: { ...metadata, finalizers }, protoSpec, yamlSpec },
-          { owner: metadata.owner, expectedPhase: metadata.phase, addsFinalizer },
-        );
-        this.#onWrite();
-        return;
-      } catch (error) {
-        const code = codeOf(error);
-        if (code !== "conflict" && code !== "phaseConflict" && code !== "notFound") throw error;
-      }
-      current = await findRaw(this.#state, metadata);
-    }
-    throw new StaleRead(
-      `Cannot edit the finalizers of "${stored.metadata.id}": other writers keep changing the resource`,
-    );
   }
 
   async #attempt(write: () => Promise<unknown>): Promise<void> {

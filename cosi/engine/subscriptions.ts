@@ -12,7 +12,14 @@ import type { RawResource } from "../state/raw_resource.ts";
 import type { StateEvent } from "../state/state.ts";
 import type { Mapped } from "../inputs.ts";
 import type { KindSubscriber } from "./kind_watch.ts";
-import { canAffectPlan, itemOf, itemOfOutput, requeueForInput, type Requeuer } from "./triggers.ts";
+import {
+  canAffectPlan,
+  type Cause,
+  itemOf,
+  itemOfOutput,
+  requeueForInput,
+  type Requeuer,
+} from "./triggers.ts";
 
 /** A kind and its subscriber. */
 export interface Subscription {
@@ -31,15 +38,19 @@ interface Roles {
 /** The subscriptions of a controller. */
 export function subscriptionsOf(
   controller: Controller,
-  wakes: Requeuer,
+  requeuerOf: (cause: Cause) => Requeuer,
 ): readonly Subscription[] {
-  return rolesOf(controller).map((roles) => ({
-    kind: { namespace: roles.type.namespace, type: roles.type.type },
-    subscriber: {
-      onSnapshot: (resources, first) => onSnapshot(controller, roles, wakes, resources, first),
-      onEvent: (event) => onEvent(controller, roles, wakes, event),
-    },
-  }));
+  const resync = requeuerOf("resync");
+  return rolesOf(controller).map((roles) => {
+    const wakes = requeuerOf(roles.type);
+    return {
+      kind: { namespace: roles.type.namespace, type: roles.type.type },
+      subscriber: {
+        onSnapshot: (resources, first) => onSnapshot(controller, roles, resync, resources, first),
+        onEvent: (event) => onEvent(controller, roles, wakes, event),
+      },
+    };
+  });
 }
 
 function onSnapshot(

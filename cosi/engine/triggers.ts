@@ -2,12 +2,15 @@
 
 /** Maps a change of a resource to the controller items that must be reconciled. @module */
 
-import type { Metadata } from "../resource.ts";
+import type { Kind, Metadata } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import { sameRecord } from "../state/same_record.ts";
 import type { StateEvent } from "../state/state.ts";
 import type { OutputDeclaration } from "./declaration.ts";
 import type { Mapped } from "../inputs.ts";
+
+/** Why an item is queued: a resource of a kind has changed, or one of the other events. */
+export type Cause = Kind | "resync" | "retry" | "external";
 
 /** Ways to queue items: by ID, or by a lookup in the label index of the primaries. */
 export interface Requeuer {

@@ -42,6 +42,13 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     "Internal errors in controllers: violated invariants and failed streams",
   );
   const wakeups = counter("wakeups", "Reconciles started");
+  const skips = counter("skips", "Reconciles skipped because no field that they read had changed");
+  const triggers = new Counter({
+    registers,
+    name: "batuta_controller_triggers_total",
+    help: "Reconciles started, by cause: a changed resource type, retry, resync or external",
+    labelNames: ["controller", "cause"],
+  });
   const reads = counter("reads", "Reads of the state");
   const writes = counter("writes", "Writes to the state");
   const depth = new Histogram({
@@ -61,6 +68,8 @@ export function engineMetrics(registry: Registry): EngineMetrics {
   return {
     countCrash: crashes,
     countWakeup: wakeups,
+    countCause: (controller, cause) => triggers.inc({ controller, cause }),
+    countSkip: skips,
     countRead: reads,
     countWrite: writes,
     observeQueueDepth: (controller, count) => depth.observe({ controller }, count),

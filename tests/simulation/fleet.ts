@@ -220,6 +220,7 @@ export class Fleet {
     };
     const state = this.#connect();
     this.#runtime = startRuntime({
+      verifiesSkips: true,
       state,
       destroys: [DisruptionRequest],
       controllers: [

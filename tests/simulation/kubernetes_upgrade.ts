@@ -112,6 +112,7 @@ class Life {
     const pullImage = (_: unknown, image: string) =>
       image.endsWith(".9") ? Promise.reject(new Error("not found")) : Promise.resolve();
     return startRuntime({
+      verifiesSkips: true,
       state,
       controllers: [
         kubernetesRolloutController({

@@ -160,6 +160,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     inputs: INPUTS,
     output: ClusterMachineConfigStatus,
     plansTeardown: true,
+    skipsUnchanged: true,
     gather: async (machine, reader, options) => ({
       stage: options.inputs.live?.stage,
       running: machine.metadata.phase !== "running" ? undefined : await readRunningConfig(

@@ -158,6 +158,7 @@ export class World {
     };
     const whileAlive = () => this.#callsLeft < 0 ? Promise.reject(LOST) : Promise.resolve();
     const runtime = startRuntime({
+      verifiesSkips: true,
       state: faultyState(state, { before: whileAlive, after: whileAlive }),
       controllers: [
         machineJoinConfigController(),
