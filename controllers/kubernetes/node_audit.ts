@@ -66,6 +66,7 @@ export function nodeAuditController({ clock, watches, kubernetes }: {
       nowMs: outside(() => clock.nowMs()),
     },
     output: KubernetesNodeAuditResult,
+    skipsUnchanged: true,
     gather: async ({ metadata }, reader) => ({
       target: await findKubernetesTarget(metadata.id, reader),
     }),

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Awaitable } from "../../base/awaitable.ts";
+import { andThen, type Awaitable } from "../../base/awaitable.ts";
 import { FieldIndex, type FieldMask, FieldTracker } from "../../base/field_tracking.ts";
 import type { ListOptions } from "../reader.ts";
 import { refOf, type Resource, type ResourceType } from "../resource.ts";
@@ -31,8 +31,19 @@ interface Read extends Parts<FieldMask> {
   found: Found;
 }
 
+/** A computed value, and the fields of it that were used. */
+interface Computation {
+  readonly compute: () => Awaitable<object>;
+  readonly value: object;
+  readonly fields: FieldIndex;
+  readonly tracker: FieldTracker;
+}
+
 /** The reads of a finished reconcile. */
-export type ReadSet = readonly Read[];
+export interface ReadSet {
+  readonly reads: readonly Read[];
+  readonly computations: readonly Computation[];
+}
 
 const INDEXES = new WeakMap<ResourceType, Parts<FieldIndex>>();
 
@@ -90,6 +101,7 @@ class TrackedRead {
 /** Collects the read set of a running reconcile. */
 export class ReadRecorder {
   readonly #reads: TrackedRead[] = [];
+  readonly #computations: Computation[] = [];
   /** Shared inputs read the same resource several times. */
   readonly #latest = new Map<ResourceType, TrackedRead>();
   #isComplete = true;
@@ -104,6 +116,15 @@ export class ReadRecorder {
     return read;
   }
 
+  /** Records a value that is computed from the state alone, without the reads behind it. */
+  compute<V extends object>(fields: FieldIndex, compute: () => Awaitable<V>): Awaitable<V> {
+    return andThen(compute(), (value) => {
+      const tracker = new FieldTracker(fields);
+      this.#computations.push({ compute, value, fields, tracker });
+      return tracker.track(value);
+    });
+  }
+
   /** Notes that the result depends on more than the recorded reads. */
   invalidate(): void {
     this.#isComplete = false;
@@ -111,7 +132,8 @@ export class ReadRecorder {
 
   /** The read set, unless it was invalidated. */
   finish(): ReadSet | undefined {
-    return this.#isComplete ? this.#reads.map((read) => read.finish()) : undefined;
+    if (!this.#isComplete) return undefined;
+    return { reads: this.#reads.map((read) => read.finish()), computations: this.#computations };
   }
 }
 
@@ -127,7 +149,7 @@ export function listRaw(
 }
 
 /** Whether all reads would give the same values again. */
-export async function isCurrent(reads: ReadSet, state: State): Promise<boolean> {
+export async function isCurrent({ reads, computations }: ReadSet, state: State): Promise<boolean> {
   for (const read of reads) {
     const { type, query } = read;
     const result = typeof query === "string"
@@ -139,6 +161,9 @@ export async function isCurrent(reads: ReadSet, state: State): Promise<boolean> 
     if (before.length !== after.length) return false;
     if (!before.every((raw, at) => isEquivalent(read, raw, after[at]))) return false;
     read.found = found;
+  }
+  for (const { compute, value, fields, tracker: { mask } } of computations) {
+    if (mask !== 0 && !fields.isEqual(mask, value, await compute())) return false;
   }
   return true;
 }

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { defineController, type OneToOne } from "../controller.ts";
-import { type FactsOf, many, one, quiet } from "../inputs.ts";
+import { byValue, derived, type FactsOf, many, one, quiet } from "../inputs.ts";
 import { type Harness, startHarness } from "../testing.ts";
 import { noMetrics } from "./metrics.ts";
 import { Derived, Extra, PARENT, Source, Target } from "./testing_types.ts";
@@ -11,6 +11,10 @@ const NAME = "test.CopyController";
 const INPUTS = {
   extras: many(Extra, PARENT),
   silent: quiet(one(Derived)),
+  computed: byValue(derived({ all: many(Extra, PARENT) }, ({ all }) => ({
+    length: all[0]?.spec.lastEndpoint.length,
+    text: all[0]?.spec.lastEndpoint,
+  }))),
   current: one(Target),
 };
 const labels = { [PARENT]: "a" };
@@ -73,6 +77,14 @@ Deno.test("only a change of a field that the plan has read starts a reconcile", 
   deepStrictEqual(await causesOf(harness.update(Extra, "x", unread, marks)), []);
   deepStrictEqual(await causesOf(harness.update(Extra, "x", { lastEndpoint: "b" })), [Extra.type]);
   strictEqual(await site.text(), "b");
+});
+
+Deno.test("a byValue input has changed only if the used part of its value has", async () => {
+  await using site = await start(({ computed }) => computed.length);
+  const { harness, causesOf } = site;
+  deepStrictEqual(await causesOf(harness.update(Extra, "x", { lastEndpoint: "other" })), []);
+  await causesOf(harness.update(Extra, "x", { lastEndpoint: "longer" }));
+  strictEqual(await site.text(), "6");
 });
 
 Deno.test("a resource that enters or leaves a list is a change", async () => {

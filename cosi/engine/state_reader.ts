@@ -44,7 +44,7 @@ export function createReaderFactory(options: ReaderOptions): ReaderFactory {
       `Cannot read "${type.type}": controller "${controller}" does not declare it as an input`,
     );
   };
-  return (recorder) => {
+  const readerOf: ReaderFactory = (recorder) => {
     const checkUntracked = (type: Kind): void => {
       check(type);
       recorder?.invalidate();
@@ -76,6 +76,9 @@ export function createReaderFactory(options: ReaderOptions): ReaderFactory {
           return Promise.reject(error);
         }
       },
+      ...recorder && {
+        compute: (fields, read) => recorder.compute(fields, read.bind(undefined, plain)),
+      },
       ...view.peek && view.snapshot && {
         view: {
           peek: (ref) => (checkUntracked(ref), view.peek?.(ref)),
@@ -84,4 +87,6 @@ export function createReaderFactory(options: ReaderOptions): ReaderFactory {
       },
     };
   };
+  const plain = readerOf();
+  return (recorder) => recorder === undefined ? plain : readerOf(recorder);
 }
