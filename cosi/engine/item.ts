@@ -96,8 +96,8 @@ export class Item {
   async reconcile(id: string, signal: AbortSignal, isResync: boolean): Promise<ItemResult> {
     const isTracked = this.#options.controller.skipsUnchanged && !isResync;
     this.#outcomes.delete(id);
-    using run = new Run(this.#options, id, signal, isTracked ? new ReadRecorder() : undefined);
-    const result = await run.reconcile();
+    const run = new Run(this.#options, id, signal, isTracked ? new ReadRecorder() : undefined);
+    const result = await run.reconcile().finally(() => run.close());
     // A plan that asks for a retry depends on the time or on an external system.
     const outcome = result.retryAfterMs === undefined ? run.outcome() : undefined;
     if (outcome !== undefined) this.#outcomes.set(id, outcome);
@@ -127,8 +127,9 @@ export class Item {
       if (stored.values().some(({ metadata }) => metadata.phase !== "running")) return false;
     }
     if (outcome.plan === undefined) return true;
-    using run = new Run(this.#options, id, signal);
-    if (isDeepStrictEqual(await run.dryRun(), outcome.plan)) return true;
+    const run = new Run(this.#options, id, signal);
+    const plan = await run.dryRun().finally(() => run.close());
+    if (isDeepStrictEqual(plan, outcome.plan)) return true;
     if (await isCurrent(outcome.reads, state)) {
       const message = `Controller "${name}" has a new plan for "${id}" without a changed input: ` +
         "return retryAfterMs, or set skipsUnchanged to false";
@@ -139,7 +140,7 @@ export class Item {
 }
 
 /** One reconcile of one item. */
-class Run implements Disposable {
+class Run {
   readonly #options: ItemOptions;
   readonly #id: string;
   readonly #deadline: Deadline;
@@ -159,7 +160,7 @@ class Run implements Disposable {
     this.#reader = readerOf(recorder);
   }
 
-  [Symbol.dispose](): void {
+  close(): void {
     this.#deadline.release();
   }
 
