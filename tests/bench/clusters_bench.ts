@@ -5,7 +5,8 @@
  * at once.
  *
  * Usage: `clusters_bench.ts [CLUSTERS…]`. Each number runs with a new server and five emulated
- * machines per cluster.
+ * machines per cluster. With `BATUTA_BENCH_BASELINE`, that executable takes turns with the current
+ * one, and each figure is the median of three rounds, or of `BATUTA_BENCH_ROUNDS`.
  *
  * @module
  */
@@ -23,9 +24,12 @@ import {
   type Phase,
   PHASES,
 } from "../support/cluster_life.ts";
+import { writeExecutable } from "../support/program.ts";
 import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
-import { cpuMs, report, residentKib, sized } from "./figures.ts";
+import { describeCounts, readCounts, totalOf } from "./clusters_counts.ts";
+import { cpuMs, median, report, residentKib, sized } from "./figures.ts";
 import { logUnexpectedExit, untilAll } from "./fleet_client.ts";
+import { BASELINE, createLauncher, type Launcher } from "./fleet_launcher.ts";
 import { startProgram } from "./line_process.ts";
 
 /** The emulated members of a cluster share one in-memory etcd, so all must run in one process. */
@@ -72,10 +76,12 @@ async function pass({ state }: ServerProcess, lives: readonly Life[], phase: Pha
   }
 }
 
-async function measure(clusters: number): Promise<void> {
+/** Records one figure of a round. */
+type Note = (name: string, value: number, unit: string) => void;
+
+async function measure(program: string, clusters: number, note: Note): Promise<void> {
   const count = clusters * MACHINES_OF_A_CLUSTER;
-  const name = `${clusters} clusters, ${count} machines`;
-  await using server = await startServerProcess({ serviceAccountKeyType: "auto" });
+  await using server = await startServerProcess({ program, serviceAccountKeyType: "auto" });
   logUnexpectedExit(server);
   const { state, kernelArgs, pid, apiPort } = server;
   await using cleanup = new AsyncDisposableStack();
@@ -93,35 +99,39 @@ async function measure(clusters: number): Promise<void> {
   }));
   const url = `http://127.0.0.1:${apiPort}/healthz`;
   await asker.ask(url);
+  note("RSS before", await residentKib(pid) / 1024, "MiB");
+  const before = await readCounts(apiPort);
   const [serverMs, poolMs, labMs] = [await cpuMs(pid), await poolCpuMs(pid), await cpuMs(lab.pid)];
   for (const phase of PHASES) {
     const startMs = performance.now();
     await pass(server, lives, phase);
     const seconds = (performance.now() - startMs) / 1000;
-    report(`${name}: ${phase.name}`, seconds, "s");
+    note(phase.name, seconds, "s");
     console.error(`${phase.name} after ${seconds.toFixed(0)} s`);
   }
   const [usedMs, keysMs] = [await cpuMs(pid) - serverMs, await poolCpuMs(pid) - poolMs];
   const each = (ms: number): number => ms / 1000 / clusters;
-  report(`${name}: CPU per cluster`, each(usedMs), "s", {
-    peer: "emulated machines",
-    peerValue: each(await cpuMs(lab.pid) - labMs),
-  });
-  report(`${name}: CPU per cluster without RSA keys`, each(usedMs - keysMs), "s");
+  note("CPU per cluster", each(usedMs), "s");
+  note("CPU of the emulated machines per cluster", each(await cpuMs(lab.pid) - labMs), "s");
+  note("CPU per cluster without RSA keys", each(usedMs - keysMs), "s");
   const times = (await asker.ask(url) as number[]).sort((a, b) => a - b);
-  report(`${name}: p99 latency of /healthz`, times[Math.floor(times.length * 0.99)] ?? NaN, "ms");
-  report(`${name}: longest stall of /healthz`, times.at(-1) ?? NaN, "ms");
-  report(`${name}: peak RSS`, await residentKib(pid, "VmHWM") / 1024, "MiB");
+  note("p99 latency of /healthz", times[Math.floor(times.length * 0.99)] ?? NaN, "ms");
+  note("longest stall of /healthz", times.at(-1) ?? NaN, "ms");
+  const counts = await readCounts(apiPort, before);
+  note("reconciles per cluster", totalOf(counts, "wakeups") / clusters, "reconciles");
+  note("writes per cluster", totalOf(counts, "writes") / clusters, "writes");
+  console.error(describeCounts(counts, clusters));
+  note("peak RSS", await residentKib(pid, "VmHWM") / 1024, "MiB");
   await systemClock.sleep(IDLE_MS);
-  report(`${name}: idle RSS afterwards`, await residentKib(pid) / 1024, "MiB");
-  await createAgain(server, lives.slice(0, HANDFUL), name);
+  note("idle RSS afterwards", await residentKib(pid) / 1024, "MiB");
+  await createAgain(server, lives.slice(0, HANDFUL), note);
 }
 
 /** Creates clusters on a quiet server, and reports how long their machines wait to be configured. */
 async function createAgain(
   { state }: ServerProcess,
   lives: readonly Life[],
-  name: string,
+  note: Note,
 ): Promise<void> {
   const [creation] = PHASES;
   if (creation === undefined) return;
@@ -130,8 +140,28 @@ async function createAgain(
   const configuring = { type: ClusterMachineConfigStatus, holds: () => true };
   const count = lives.length * creation.members.length;
   await untilAll(state, configuring, count, AbortSignal.timeout(PHASE_MS));
-  const label = `${name}: configurations of ${lives.length} more clusters`;
-  report(label, performance.now() - startMs, "ms");
+  note(`configurations of ${lives.length} more clusters`, performance.now() - startMs, "ms");
+}
+
+/** Measures one size with each executable in turn, and reports the medians. */
+async function compare(launcher: Launcher, clusters: number, rounds: number): Promise<void> {
+  const figures = new Map<string, { unit: string; baseline: number[]; current: number[] }>();
+  for (let round = 1; round <= rounds; round++) {
+    for (const release of BASELINE ? ["baseline", "current"] as const : ["current"] as const) {
+      console.error(`${release}, round ${round} of ${rounds}`);
+      await launcher.select(release);
+      await measure(launcher.path, clusters, (name, value, unit) => {
+        const figure = figures.get(name) ?? { unit, baseline: [], current: [] };
+        figure[release].push(value);
+        figures.set(name, figure);
+      });
+    }
+  }
+  const size = `${clusters} clusters, ${clusters * MACHINES_OF_A_CLUSTER} machines`;
+  for (const [name, { unit, baseline, current }] of figures) {
+    const peer = BASELINE ? { peer: "baseline", peerValue: median(baseline) } : undefined;
+    report(`${size}: ${name}`, median(current), unit, peer);
+  }
 }
 
 if (import.meta.main) {
@@ -142,5 +172,16 @@ if (import.meta.main) {
       `"${wrong}" is not a valid size: give a number of clusters from 1 to ${MAX_CLUSTERS}`,
     );
   }
-  for (const size of sizes) await measure(Number(size));
+  const rounds = Deno.env.get("BATUTA_BENCH_ROUNDS")?.trim() || (BASELINE ? sized("3", "1") : "1");
+  if (!/^[1-9]\d*$/.test(rounds)) {
+    throw new Error(`BATUTA_BENCH_ROUNDS is "${rounds}": give a whole number of at least 1`);
+  }
+  const directory = await Deno.makeTempDir();
+  try {
+    await writeExecutable(`${directory}/batuta`);
+    const launcher = createLauncher(`${directory}/batuta`);
+    for (const size of sizes) await compare(launcher, Number(size), Number(rounds));
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
 }
