@@ -14,9 +14,13 @@ const NOTHING = new Uint8Array(0);
 /** Up to this size, decoding a spec again is cheaper than using a weak reference. */
 const SMALL_SPEC_BYTES = 256;
 
-/** The resources that hold a small decoded spec, the oldest at `nextHeld`. */
-const held = new Array<RawResource | undefined>(16_384).fill(undefined);
-let nextHeld = 0;
+/** The resources that hold a small decoded spec, the oldest at `next`. */
+function ringOf(size: number): { readonly held: (RawResource | undefined)[]; next: number } {
+  return { held: new Array(size).fill(undefined), next: 0 };
+}
+
+/** Copies of a machine's resources, which have a text, are many and are rarely read again. */
+const RINGS = { plain: ringOf(16_384), withText: ringOf(1_024) };
 
 /** One version of one resource. Immutable; shared by all readers and watchers. */
 export class RawResource {
@@ -124,10 +128,11 @@ export class RawResource {
       this.messageSize <= 8 * SMALL_SPEC_BYTES;
     this.#decoded = isSmall ? spec : new WeakRef(spec);
     if (!isSmall) return spec;
-    const oldest = held[nextHeld];
+    const ring = this.#hasText ? RINGS.withText : RINGS.plain;
+    const oldest = ring.held[ring.next];
     if (oldest !== undefined) oldest.#decoded = undefined;
-    held[nextHeld] = this;
-    nextHeld = (nextHeld + 1) % held.length;
+    ring.held[ring.next] = this;
+    ring.next = (ring.next + 1) % ring.held.length;
     return spec;
   }
 }
