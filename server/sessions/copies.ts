@@ -76,7 +76,7 @@ export function createCachedCopies(state: StateCore): CachedCopies {
       for (const [type, copies] of wanted) {
         for (const [id, resource] of copies) {
           const ref = { namespace: TALOS_CACHE_NAMESPACE, type, id: copyId(machine, id) };
-          const write = resource === undefined ? remove(ref) : putCopy(
+          const write = resource === undefined ? state.peek(ref) && remove(ref) : putCopy(
             state,
             ref,
             labels,

@@ -7,11 +7,12 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { PCIDeviceSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
+import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
+import { NethelpersScope } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { TalosInfo, TalosMember } from "../../resources/talos_cache/cluster.ts";
 import * as hardware from "../../resources/talos_cache/hardware.ts";
-import { TalosResolverStatus } from "../../resources/talos_cache/network.ts";
+import * as network from "../../resources/talos_cache/network.ts";
 import * as runtime from "../../resources/talos_cache/runtime.ts";
 import type { CachedKind, CachedResource } from "../../talos/reflector.ts";
 
@@ -26,10 +27,14 @@ const NAMESPACE_OF_GROUP: Readonly<Record<string, string>> = {
   "perf.talos.dev": "perf",
 };
 
+function namespaceOf(type: string): string {
+  return NAMESPACE_OF_GROUP[type.slice(type.indexOf(".") + 1)] ?? "runtime";
+}
+
 /** All kinds that can be copied. */
 export const CACHED_KINDS: readonly CachedKind[] = CACHED_TYPES.map(({ type }) => ({
   type,
-  namespace: NAMESPACE_OF_GROUP[type.slice(type.indexOf(".") + 1)] ?? "runtime",
+  namespace: namespaceOf(type),
 }));
 
 /** Talos reads these from the firmware and its image, once per boot. */
@@ -46,13 +51,15 @@ const FIXED_AT_BOOT: ReadonlySet<string> = new Set(
   ].map(({ type }) => type),
 );
 
-/**
- * The copies of these types are complete and current once a client asks. Controllers read only the
- * security state, and only its fields that are fixed at boot.
- */
-export const ON_REQUEST: ReadonlySet<string> = new Set(
-  [TalosInfo, TalosMember, hardware.TalosPCIDevice, TalosResolverStatus, runtime.TalosSecurityState]
-    .map(({ type }) => type),
+/** No controller reads these types, or the fields of the security state that change within a boot. */
+const OF_CLIENTS: ReadonlySet<string> = new Set(
+  [
+    TalosInfo,
+    TalosMember,
+    hardware.TalosPCIDevice,
+    network.TalosResolverStatus,
+    runtime.TalosSecurityState,
+  ].map(({ type }) => type),
 );
 
 /**
@@ -61,9 +68,35 @@ export const ON_REQUEST: ReadonlySet<string> = new Set(
  */
 const CHIPSET_CLASSES: ReadonlySet<number> = new Set([0x06, 0x08, 0x11, 0x13]);
 
-function isOutsideChipset({ protoSpec }: CachedResource): boolean {
-  return !CHIPSET_CLASSES.has(parseInt(fromBinary(PCIDeviceSpecSchema, protoSpec).classId, 16));
+/** The kinds of the links of pods, and of the placeholders that the kernel creates. */
+const MINOR_LINKS: ReadonlySet<string> = new Set([
+  "veth",
+  "netkit",
+  "dummy",
+  "ip6tnl",
+  "ipip",
+  "sit",
+]);
+
+function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>) => boolean) {
+  const filter = ({ protoSpec }: CachedResource): boolean =>
+    isKept(fromBinary(of.schema, protoSpec) as SpecOf<T>);
+  return [of.type, { namespace: namespaceOf(of.type), type: of.type, filter }] as const;
 }
+
+/**
+ * The long lists, of which the server reads only these parts. Each pod adds a link, an address and
+ * routes, which would be writes to the state.
+ */
+const FILTERED: ReadonlyMap<string, CachedKind> = new Map([
+  keep(hardware.TalosPCIDevice, ({ classId }) => !CHIPSET_CLASSES.has(parseInt(classId, 16))),
+  keep(network.TalosAddressStatus, ({ scope }) => scope === NethelpersScope.SCOPE_GLOBAL),
+  keep(network.TalosLinkStatus, ({ kind }) => !MINOR_LINKS.has(kind)),
+  keep(network.TalosRouteStatus, ({ destination }) => !destination?.prefixLength),
+]);
+
+/** The copies of these types are complete and current only after a client has asked for them. */
+export const ON_REQUEST: ReadonlySet<string> = OF_CLIENTS.union(FILTERED);
 
 /**
  * Whether a kind's copies are deleted unless a client has asked for them. Each machine lists all
@@ -80,6 +113,6 @@ export function isDropped({ type }: CachedKind): boolean {
 export function defaultWatchOf(kind: CachedKind, isBootStored: boolean): CachedKind | undefined {
   const { type } = kind;
   if (isDropped(kind)) return undefined;
-  if (isBootStored && (FIXED_AT_BOOT.has(type) || ON_REQUEST.has(type))) return undefined;
-  return type === hardware.TalosPCIDevice.type ? { ...kind, filter: isOutsideChipset } : kind;
+  if (isBootStored && (FIXED_AT_BOOT.has(type) || OF_CLIENTS.has(type))) return undefined;
+  return FILTERED.get(type) ?? kind;
 }

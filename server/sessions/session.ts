@@ -12,6 +12,7 @@ import type { TalosSessions } from "../../talos/session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { CachedCopies } from "./copies.ts";
 import { defaultWatchOf, isDropped } from "./kinds.ts";
+import type { SessionStartLimiter } from "./starts.ts";
 
 /** The dependencies of {@linkcode followSession}. */
 export interface SessionParts {
@@ -25,6 +26,8 @@ export interface SessionParts {
   readonly isBootStored: boolean;
   /** Whether a client has asked for this machine's resources of a type. */
   readonly isRequested: (type: string) => boolean;
+  /** Limits how many machines send all their lists at a time. */
+  readonly readings: Pick<SessionStartLimiter, "begin">;
   readonly signal: AbortSignal;
 }
 
@@ -43,7 +46,7 @@ export interface CopiedSession {
  */
 export async function followSession(
   target: TalosTarget,
-  { options: { sessions, askVersion, kinds }, copies, isBootStored, isRequested, signal }:
+  { options: { sessions, askVersion, kinds }, copies, isBootStored, isRequested, readings, signal }:
     SessionParts,
   onCopied: (session: CopiedSession) => void,
 ): Promise<void> {
@@ -62,8 +65,15 @@ export async function followSession(
     return Promise.all(listing.values().map(({ promise }) => promise));
   };
   let isFirst = true;
+  let endReading: (() => void) | undefined;
+  // The turn begins after the connection, so that an unreachable machine takes none.
+  const connect = async (): Promise<void> => {
+    await session.channel.connect();
+    if (!isBootStored) endReading = await readings.begin(signal);
+  };
+  const subscribe = session.channel.subscribe.bind(session.channel);
   try {
-    await reflectMachine(session.channel, first, async (events, follow) => {
+    await reflectMachine({ connect, subscribe }, first, async (events, follow) => {
       if (signal.aborted) return;
       if (!isFirst) {
         await copies.apply(target.machineId, events, ask);
@@ -79,6 +89,7 @@ export async function followSession(
       const told = version.then(({ arch }) => arch, () => "");
       const dropped = unrequested.filter(isDropped).map((of) => ({ kind: "absent", of } as const));
       await copies.apply(target.machineId, [...dropped, ...events], () => version, target.boot);
+      endReading?.();
       const architecture = await told;
       if (signal.aborted) return;
       const copyRequested = requester(follow);
@@ -87,6 +98,7 @@ export async function followSession(
       onCopied({ isAuthenticated: session.isAuthenticated(), architecture, copyRequested });
     }, signal);
   } finally {
+    endReading?.();
     unrequested = [];
     for (const { resolve } of listing.values()) resolve();
   }

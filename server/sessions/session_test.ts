@@ -21,7 +21,11 @@ import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { TalosPCIDevice, TalosProcessor } from "../../resources/talos_cache/hardware.ts";
-import { TalosHostnameStatus } from "../../resources/talos_cache/network.ts";
+import {
+  TalosHostnameStatus,
+  TalosLinkStatus,
+  TalosRouteStatus,
+} from "../../resources/talos_cache/network.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import type { Channel } from "../../rpc/channel.ts";
 import type { CallEvents } from "../../rpc/grpc/client_call.ts";
@@ -162,6 +166,24 @@ Deno.test("a client gets the chipset's PCI devices too, over the same session", 
   deepStrictEqual(await server.read(TalosPCIDevice), ["m/bridge", "m/gpu"]);
   // Reopening the session with its original credentials would end a session with newer ones.
   strictEqual(server.opened(), 1);
+});
+
+Deno.test("the links and routes of pods are stored only for a client", async () => {
+  const [links, routes] = [TalosLinkStatus.schema, TalosRouteStatus.schema];
+  const veth = toBinary(links, create(links, { kind: "veth" }));
+  const pod = toBinary(routes, create(routes, { destination: { prefixLength: 32 } }));
+  await using server = start(emptyState(), {
+    [TalosLinkStatus.type]: { eth0: EMPTY, lxc1: veth },
+    [TalosRouteStatus.type]: { default: EMPTY, pod },
+  });
+  await server.connect("m");
+  server.watches.get(`m ${TalosLinkStatus.type}`)?.onMessage(
+    messageOf({ eth1: EMPTY, lxc2: veth }),
+  );
+  await server.settle();
+  deepStrictEqual(server.stored(TalosLinkStatus), ["m/eth0", "m/eth1"]);
+  deepStrictEqual(server.stored(TalosRouteStatus), ["m/default"]);
+  deepStrictEqual(await server.read(TalosRouteStatus), ["m/default", "m/pod"]);
 });
 
 Deno.test("a read right after a restart waits for the machine's session", async () => {

@@ -58,6 +58,9 @@ interface Following {
 /** A session needs five round trips to start. At 100 ms each, this concurrency fills one core. */
 const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000 };
 
+/** The lists of a physical server take about 200 KB, and several times that while they are decoded. */
+const READINGS = { atOnce: 16, burst: 16, timeoutMs: 5_000 };
+
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
 /**
@@ -73,12 +76,13 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
   const copies = createCachedCopies(options.state);
   const health = createHealthBoard();
   const starts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
+  const readings = createSessionStartLimiter({ ...READINGS, clock: options.clock });
   const requests = createCopyRequests({
     ...options,
     isObserved: (id) => health.get(id)?.reconnecting === false,
     copyRequested: (id) => following.get(id)?.copyRequested?.(),
   });
-  const parts = { options, copies, health, starts, requests };
+  const parts = { options, copies, health, starts, readings, requests };
   const end = (machineId: string): Promise<void> => {
     const entry = following.get(machineId);
     if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
@@ -145,12 +149,13 @@ interface CacheParts {
   readonly copies: ReturnType<typeof createCachedCopies>;
   readonly health: ReturnType<typeof createHealthBoard>;
   readonly starts: SessionStartLimiter;
+  readonly readings: SessionStartLimiter;
   readonly requests: CopyRequests;
 }
 
 async function followMachine(
   following: Following,
-  { options, copies, health, starts, requests }: CacheParts,
+  { options, copies, health, starts, readings, requests }: CacheParts,
 ): Promise<void> {
   const { clock, log } = options;
   const { stop: { signal } } = following;
@@ -164,7 +169,7 @@ async function followMachine(
     try {
       signal.throwIfAborted();
       const isRequested = (type: string): boolean => requests.has(type, machineId);
-      const parts = { options, copies, isBootStored, isRequested, signal };
+      const parts = { options, copies, isBootStored, isRequested, readings, signal };
       await followSession(target, parts, ({ copyRequested, ...told }) => {
         attempt = 0;
         endStart();

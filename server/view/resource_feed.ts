@@ -62,7 +62,7 @@ export function resourceFeed(
     // Extension lists are fetched on demand. Status reads need no delay, because updates are
     // streamed.
     if (ref.type === TalosExtensions.type) await policy.settle?.(ref.type, target.id);
-    await policy.load?.({ ...target, ...selection });
+    void policy.load?.({ ...target, ...selection });
     listen(
       ref.id === ""
         ? await state.openKindWatch(ref, { ...selection, signal })

@@ -4,10 +4,21 @@
 /** Checks the Talos kinds that are copied on request against the inputs that controllers declare. */
 
 import { deepStrictEqual } from "node:assert/strict";
+import { TalosSecurityState } from "../../resources/talos_cache/runtime.ts";
 import { declareControllers } from "../../scripts/declared_controllers.ts";
 import { ON_REQUEST } from "../../server/sessions/kinds.ts";
 
-Deno.test("of the kinds that are copied on request, controllers read only the security state", () => {
-  const read = declareControllers().flatMap(({ mapped }) => mapped.map(({ type }) => type.type));
-  deepStrictEqual([...ON_REQUEST.intersection(new Set(read))], ["SecurityStates.talos.dev"]);
+// A new reader must need only what `server/sessions/kinds.ts` keeps without a request.
+Deno.test("only the known controllers read lists that are filtered or copied on request", () => {
+  const readers = declareControllers().flatMap(({ name, mapped }) =>
+    mapped.map(({ type }) => type.type)
+      .filter((type) => ON_REQUEST.has(type) && type !== TalosSecurityState.type)
+      .map((type) => `${name} ${type.split(".")[0]}`)
+  );
+  deepStrictEqual(readers.sort(), [
+    "link.NodeTokenController LinkStatuses",
+    "machine.MachineStatusController AddressStatuses",
+    "machine.MachineStatusController LinkStatuses",
+    "machine.MachineStatusController RouteStatuses",
+  ]);
 });
