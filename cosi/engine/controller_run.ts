@@ -25,6 +25,7 @@ import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
 import type { Slicer } from "../../base/slicer.ts";
 import { createReaderFactory } from "./state_reader.ts";
+import type { StartupOptions } from "./startup.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
@@ -80,6 +81,7 @@ export class ControllerRun {
   readonly #conflicted = new Set<string>();
   /** Why each item is queued. The keys of lookups start with a null character. */
   readonly #causes = new Map<string, Cause>();
+  #restored: readonly Cause[] = [];
   #isStarted = false;
   #lastResynced = "";
   #background: Promise<void> = Promise.resolve();
@@ -124,7 +126,8 @@ export class ControllerRun {
   }
 
   /** Postpones the resync of unchanged items, or resumes it. An eager controller ignores this. */
-  postponeResync(isPostponed: boolean): void {
+  postponeResync(isPostponed: boolean, restored: StartupOptions["restored"] = []): void {
+    this.#restored = restored;
     const controller = this.#controller;
     if (controller.shape !== "collector" && !controller.isEager) this.#queue.holdLater(isPostponed);
   }
@@ -185,6 +188,7 @@ export class ControllerRun {
   }
 
   #add(id: string, cause: Cause, later = false): void {
+    if (this.#restored.includes(cause) && this.#queue.isHeld(id)) return;
     this.#noteCause(id, cause);
     this.#queue.add(id, later);
   }

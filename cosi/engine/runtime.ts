@@ -181,13 +181,13 @@ function createShared(
 
 function postponeResync(
   runs: readonly ControllerRun[],
-  { isBusy, maxMs }: StartupOptions,
+  { isBusy, maxMs, restored }: StartupOptions,
   ready: Promise<void>,
   { timers }: RunShared,
 ): void {
   let isReady = false;
   void ready.then(() => isReady = true);
-  for (const run of runs) run.postponeResync(true);
+  for (const run of runs) run.postponeResync(true, restored);
   whenStartupEnds(
     { isBusy: () => !isReady || isBusy() || runs.some((run) => run.hasBacklog), maxMs },
     timers,

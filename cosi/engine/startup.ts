@@ -11,12 +11,15 @@
  */
 
 import type { TimerQueue } from "../../base/timers.ts";
+import type { ResourceType } from "../resource.ts";
 
 export interface StartupOptions {
   /** Whether urgent work continues outside the engine. */
   isBusy(): boolean;
   /** The longest delay of the initial resync, in ms. */
   readonly maxMs: number;
+  /** Inputs that every start writes again. They do not count as a change of a postponed item. */
+  readonly restored?: readonly ResourceType[];
 }
 
 const POLL_MS = 100;

@@ -14,6 +14,7 @@ import { Source, Target } from "./testing_types.ts";
 const MAX_MS = 10_000;
 
 const Setting = { ...Source, type: `setting.${Source.type}` };
+const Session = { ...Source, type: `session.${Source.type}` };
 
 const DECLARED = {
   eager: { isEager: true, output: { ...Target, type: `eager.${Target.type}` } },
@@ -35,7 +36,7 @@ async function startFixture() {
       ...declared,
       name: `${name}.TestController`,
       primary: Source,
-      inputs: { setting: one(Setting) },
+      inputs: { setting: one(Setting), session: one(Session) },
       keepsPrimary: false,
       plan: ({ metadata }): Plan<typeof Target> => {
         seen.push(`${name} ${metadata.id}`);
@@ -43,7 +44,7 @@ async function startFixture() {
       },
     })
   );
-  const startup = { isBusy: () => outside.isBusy, maxMs: MAX_MS };
+  const startup = { isBusy: () => outside.isBusy, maxMs: MAX_MS, restored: [Session] };
   const runtime = startRuntime({ state, clock, controllers, startup, sliceMs: Infinity });
   await runtime.ready;
   /** The reconciles since the last call. */
@@ -73,6 +74,17 @@ Deno.test("a new or changed item does not wait for the initial resync, and skips
   deepStrictEqual(await seenWithin(1), ["eager a", "ephemeral a", "plain a"]);
   await createResource(state, Source, "c", { spec: {} });
   deepStrictEqual(await seenWithin(1), ["eager c", "ephemeral c", "plain c"]);
+  outside.isBusy = false;
+  deepStrictEqual(await seenWithin(1_000), ["plain b"]);
+});
+
+Deno.test("a restored input waits for the initial resync, unless its item has changed", async () => {
+  await using fixture = await startFixture();
+  const { state, outside, seenWithin } = fixture;
+  await createResource(state, Setting, "a", { spec: {} });
+  await seenWithin(1_000);
+  for (const id of ["a", "b"]) await createResource(state, Session, id, { spec: {} });
+  deepStrictEqual(await seenWithin(1_000), [...AT_ONCE, "plain a"]);
   outside.isBusy = false;
   deepStrictEqual(await seenWithin(1_000), ["plain b"]);
 });

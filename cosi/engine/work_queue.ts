@@ -68,6 +68,11 @@ export class WorkQueue {
     this.#planPump();
   }
 
+  /** Whether the key has low priority and is held back. */
+  isHeld(key: string): boolean {
+    return this.#isLaterHeld && this.#pendingLater.has(key);
+  }
+
   /** Whether the key is being processed. */
   isActive(key: string): boolean {
     return this.#active.has(key);

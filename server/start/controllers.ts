@@ -9,6 +9,7 @@ import { assignmentReconciler } from "../../controllers/config/generate/assignme
 import { createNodePort } from "../../controllers/allocation/node_port.ts";
 import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
+import type { StartupOptions } from "../../cosi/engine/startup.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
 import { selectionOf } from "../../cosi/typed.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
@@ -30,6 +31,7 @@ import {
   LABEL_ITEM_TYPE,
   LABEL_OPEN_WAIT,
 } from "../../resources/system/controller_wait.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { readInstallerVersion } from "../services/bundles/installer_version.ts";
 import { knownTokens } from "../join/known_tokens.ts";
@@ -69,7 +71,12 @@ const DESTROYED_TYPES = [
 const LARGE_FLEET = 100;
 
 /** Unreachable machines keep sessions waiting, and must not postpone the resync for long. */
-const MAX_RESYNC_DELAY_MS = 60_000;
+const RESYNC_DELAY = { leastMs: 60_000, perMachineMs: 30 };
+
+function startupOf(machines: number, isBusy: () => boolean): StartupOptions | undefined {
+  const maxMs = Math.max(RESYNC_DELAY.leastMs, machines * RESYNC_DELAY.perMachineMs);
+  return machines < LARGE_FLEET ? undefined : { isBusy, maxMs, restored: [TalosSessionStatus] };
+}
 
 function serviceAccountKeys(
   { config, cleanup }: Context,
@@ -172,9 +179,7 @@ export function startControllers(
       itemIdLabel: LABEL_ITEM_ID,
       openLabel: LABEL_OPEN_WAIT,
     },
-    startup: state.snapshot(Link).length < LARGE_FLEET
-      ? undefined
-      : { isBusy: talosCache.isBusy, maxMs: MAX_RESYNC_DELAY_MS },
+    startup: startupOf(state.snapshot(Link).length, talosCache.isBusy),
     destroys: DESTROYED_TYPES,
     logger: log,
     metrics: context.engineMetrics,
