@@ -20,7 +20,7 @@ function ringOf(size: number): { readonly held: (RawResource | undefined)[]; nex
 }
 
 /** Copies of a machine's resources, which have a text, are many and are rarely read again. */
-const RINGS = { plain: ringOf(16_384), withText: ringOf(1_024) };
+const RINGS = { plain: ringOf(16_384), withText: ringOf(4_096) };
 
 /** One version of one resource. Immutable; shared by all readers and watchers. */
 export class RawResource {

@@ -62,7 +62,7 @@ export function createCopyRequests(options: CopyRequestsOptions): CopyRequests {
   const requests = new Map<string, Promise<void>>();
   const stop = new AbortController();
   const { signal } = stop;
-  const turns = createSessionStartLimiter({ atOnce: 32, burst: 32, timeoutMs: 1_000, clock });
+  const turns = createSessionStartLimiter({ atOnce: 32, timeoutMs: 1_000, clock });
   const copy = async (machines: readonly string[]): Promise<void> => {
     // A session that starts later copies the requested types with its first lists.
     const [left, unobserved] = [new Set(machines), new Set(machines)];

@@ -100,6 +100,7 @@ function start(state: StateCore, resources: Record<string, Specs>) {
     cache.follow({ machineId, address: "fdae::2", boot });
   return {
     ...{ clock, hanging, watches, settle, stored, follow },
+    isBusy: cache.isBusy,
     opened: () => opened,
     connect: async (id: string, boot?: string) => {
       await putResource(state, Machine, { id, spec: { connected: true } });
@@ -197,4 +198,18 @@ Deno.test("a machine that hangs does not keep the others from a client", async (
   for (const id of ["a", "b"]) await server.connect(id);
   server.hanging.add("a");
   deepStrictEqual(await server.read(TalosMember), ["b/x"]);
+});
+
+Deno.test("the server is busy while many sessions start, also after their turns have ended", async () => {
+  await using server = start(emptyState(), resourcesOf("x"));
+  for (let number = 0; number < 16; number++) {
+    strictEqual(server.isBusy(), false);
+    server.hanging.add(`m${number}`);
+    await server.connect(`m${number}`);
+  }
+  strictEqual(server.isBusy(), true);
+  server.hanging.clear();
+  server.watches.get(`m0 ${TalosHostnameStatus.type}`)?.onEnd(undefined);
+  await server.settle();
+  strictEqual(server.isBusy(), false);
 });

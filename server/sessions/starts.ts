@@ -13,8 +13,6 @@ import type { Clock } from "../../base/clock.ts";
 
 export interface StartsOptions {
   readonly atOnce: number;
-  /** This many concurrent starts count as busy. */
-  readonly burst: number;
   /** After this time a start no longer counts, so that unreachable machines do not block others. */
   readonly timeoutMs: number;
   readonly clock: Clock;
@@ -36,18 +34,14 @@ export interface SessionStartLimiter {
    * releases the slot.
    */
   begin(signal: AbortSignal, order?: StartOrder): Promise<() => void>;
-  /** Whether a start is waiting, or a burst of starts is running. */
-  isBusy(): boolean;
 }
 
 /** Creates an empty queue. */
 export function createSessionStartLimiter(
-  { atOnce, burst, timeoutMs, clock }: StartsOptions,
+  { atOnce, timeoutMs, clock }: StartsOptions,
 ): SessionStartLimiter {
   const waiting = new StartQueue();
   let running = 0;
-  // On a busy thread more starts may not have been requested yet; a burst indicates them.
-  const isBusy = (): boolean => !waiting.isEmpty || running >= burst;
   const take = (): () => void => {
     running++;
     let turn: AbortController | undefined = new AbortController();
@@ -62,7 +56,6 @@ export function createSessionStartLimiter(
     return () => turn?.abort("the turn is over");
   };
   return {
-    isBusy,
     begin: (signal, { group } = {}) =>
       new Promise((resolve) => {
         let leave: (() => void) | undefined = undefined;
@@ -85,10 +78,6 @@ type WaitingStart = () => void;
 class StartQueue {
   readonly #batches = new Map<Set<WaitingStart>, string | undefined>();
   readonly #open = new Map<string | undefined, Set<WaitingStart>>();
-
-  get isEmpty(): boolean {
-    return this.#batches.size === 0;
-  }
 
   /** Returns a function that removes the start. */
   add(start: WaitingStart, group: string | undefined): () => void {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual } from "node:assert/strict";
 import { virtualClock } from "../../base/testing_clock.ts";
 import { createSessionStartLimiter } from "./starts.ts";
 
@@ -8,7 +8,6 @@ Deno.test("a start waits until another has ended or has taken too long", async (
   const clock = virtualClock(0);
   const { begin } = createSessionStartLimiter({
     atOnce: 1,
-    burst: 2,
     timeoutMs: 1_000,
     clock,
   });
@@ -23,28 +22,10 @@ Deno.test("a start waits until another has ended or has taken too long", async (
   deepStrictEqual(await clock.until(Promise.all(times)), [100, 50, 1_100, 2_100]);
 });
 
-Deno.test("many running starts are a burst, although none waits", async () => {
-  const clock = virtualClock(0);
-  const starts = createSessionStartLimiter({
-    atOnce: 9,
-    burst: 2,
-    timeoutMs: 1_000,
-    clock,
-  });
-  const { signal } = new AbortController();
-  await starts.begin(signal);
-  strictEqual(starts.isBusy(), false);
-  clock.at(100, await starts.begin(signal));
-  clock.at(200, await starts.begin(signal));
-  strictEqual(starts.isBusy(), true);
-  await clock.until(clock.sleep(300));
-  strictEqual(starts.isBusy(), false);
-});
-
 /** A limiter with one slot, which is taken. Each start ends after 1,000 ms. */
 async function startOneByOne() {
   const clock = virtualClock(0);
-  const limits = { atOnce: 1, burst: 2, timeoutMs: 1_000 };
+  const limits = { atOnce: 1, timeoutMs: 1_000 };
   const starts = createSessionStartLimiter({ ...limits, clock });
   const { signal } = new AbortController();
   await starts.begin(signal);
@@ -53,15 +34,14 @@ async function startOneByOne() {
     await starts.begin(signal, { group });
     order.push(name);
   };
-  return { clock, starts, order, begin };
+  return { clock, order, begin };
 }
 
 Deno.test("the waiting machines of a cluster start together", async () => {
-  const { clock, starts, order, begin } = await startOneByOne();
+  const { clock, order, begin } = await startOneByOne();
   const names = ["a1", "free1", "b1", "a2", "free2", "b2", "a3"];
   await clock.until(Promise.all(names.map((name) => begin(name, /^[ab]/.exec(name)?.[0]))));
   deepStrictEqual(order, ["a1", "a2", "a3", "free1", "b1", "b2", "free2"]);
-  strictEqual(starts.isBusy(), false);
 });
 
 Deno.test("the retries of a cluster do not keep other clusters waiting", async () => {

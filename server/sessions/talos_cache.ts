@@ -39,7 +39,7 @@ export interface TalosCacheOptions {
 /** The cache as the controllers and the server see it. */
 export interface TalosCache
   extends TalosCachePort, SessionHealthPort, Pick<CopyRequests, "request"> {
-  /** Whether sessions wait for their turn to start, or many are starting. */
+  /** Whether many machines have neither connected nor been given up since the server started. */
   readonly isBusy: () => boolean;
   close(): Promise<void>;
 }
@@ -56,10 +56,13 @@ interface Following {
 }
 
 /** A session needs five round trips to start. At 100 ms each, this concurrency fills one core. */
-const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000 };
+const STARTS = { atOnce: 128, timeoutMs: 10_000 };
 
 /** The lists of a physical server take about 200 KB, and several times that while they are decoded. */
-const READINGS = { atOnce: 16, burst: 16, timeoutMs: 5_000 };
+const READINGS = { atOnce: 16, timeoutMs: 5_000 };
+
+/** So many unobserved machines may be dead, and must not keep other work waiting. */
+const FEW_MACHINES = 15;
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
@@ -77,9 +80,10 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
   const health = createHealthBoard();
   const starts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
   const readings = createSessionStartLimiter({ ...READINGS, clock: options.clock });
+  const isObserved = (id: string): boolean => health.get(id)?.reconnecting === false;
   const requests = createCopyRequests({
     ...options,
-    isObserved: (id) => health.get(id)?.reconnecting === false,
+    isObserved,
     copyRequested: (id) => following.get(id)?.copyRequested?.(),
   });
   const parts = { options, copies, health, starts, readings, requests };
@@ -134,7 +138,7 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
       await copies.removeMachine(machineId);
       health.remove(machineId);
     },
-    isBusy: starts.isBusy,
+    isBusy: () => !following.keys().filter((id) => !isObserved(id)).drop(FEW_MACHINES).next().done,
     request: requests.request,
     observe: ({ signal }) => health.observe(signal),
     close: async () => {
