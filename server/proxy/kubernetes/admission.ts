@@ -4,14 +4,7 @@
 
 import { expiryOf, type Tokens } from "../../../access/issuer/tokens.ts";
 import type { Principal } from "../../../access/permissions/principal.ts";
-import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
-import { Identity } from "../../../resources/auth/identity.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
-import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";
-import { User } from "../../../resources/auth/user.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
-import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 
 /** The user and groups that a token's requests impersonate. */
@@ -24,17 +17,6 @@ export interface Admission {
   /** When the token or its key expires. */
   readonly expiresMs: number;
 }
-
-/** The types that {@linkcode admitToken} reads. A change to one invalidates all cached decisions. */
-export const ADMISSION_INPUTS = [
-  AccessPolicy,
-  ClusterUUID,
-  Identity,
-  KubernetesToken,
-  PublicKey,
-  TokenExchangeRule,
-  User,
-];
 
 /**
  * The group of everyone who may read the cluster in Batuta. It has no permissions until a role is
@@ -55,7 +37,7 @@ export function requireGroups(
 
 /**
  * Throws `unauthenticated` for an expired or revoked token, `permissionDenied` for one without
- * access.
+ * access. `invalidation.ts` lists the resources that this reads.
  */
 export function admitToken(authorizer: Authorizer, tokens: Tokens, id: string): Admission {
   const { principal, spec } = tokens.get(id);

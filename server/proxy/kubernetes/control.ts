@@ -17,9 +17,10 @@ import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { Metadata } from "../../../rpc/grpc/metadata.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { FormerUrls } from "../../api/former_urls.ts";
-import { type Admission, ADMISSION_INPUTS } from "./admission.ts";
+import type { Admission } from "./admission.ts";
 import type { ControlCalls, DataPathCalls, ListenOptions } from "./calls.ts";
 import { decideTokens } from "./decisions.ts";
+import { type Invalidation, startInvalidation } from "./invalidation.ts";
 
 /** What the server knows about the control planes of its clusters. */
 export interface ControlPlanes extends Pick<KubernetesCaller, "credentialsOf"> {
@@ -56,9 +57,9 @@ export interface RunningProxy {
 /** Starts the data path. Throws a `CodedError` if it cannot listen. */
 export async function startProxyControl(options: ControlOptions): Promise<RunningProxy> {
   const stop = new AbortController();
-  const generation = await countChanges(options.state, stop.signal);
+  const invalidation = await startInvalidation(options.state, stop.signal);
   const { port1, port2 } = new MessageChannel();
-  const path = connectPort<ControlCalls, DataPathCalls>(port1, callsOf(options, generation));
+  const path = connectPort<ControlCalls, DataPathCalls>(port1, callsOf(options, invalidation));
   options.runDataPath(port2).catch(path.close);
   // These calls fail only after the thread has ended, which the tunnel reports.
   const tell = (name: Exclude<keyof DataPathCalls, "listen">) => path.call(name).catch(() => {});
@@ -68,7 +69,7 @@ export async function startProxyControl(options: ControlOptions): Promise<Runnin
     path.close(new CodedError("unavailable", "The Kubernetes proxy has stopped"));
   };
   try {
-    const port = await path.call("listen", options.listen, generation);
+    const port = await path.call("listen", options.listen, invalidation.generation);
     return { port, reload: () => tell("reloadCertificate"), flush: () => tell("flush"), close };
   } catch (error) {
     await close();
@@ -76,29 +77,15 @@ export async function startProxyControl(options: ControlOptions): Promise<Runnin
   }
 }
 
-/** The state calls `onReady` synchronously, so a change is counted before its writer sees it. */
-async function countChanges(
-  state: ControlOptions["state"],
-  signal: AbortSignal,
-): Promise<Int32Array> {
-  const generation = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  for (const kind of ADMISSION_INPUTS) {
-    const watch = await state.openKindWatch(kind, { signal });
-    watch.onReady = () => {
-      Atomics.add(generation, 0, 1);
-      watch.take();
-    };
-  }
-  return generation;
-}
 
-function callsOf(options: ControlOptions, generation: Int32Array): ControlCalls {
+function callsOf(options: ControlOptions, { generation, track }: Invalidation): ControlCalls {
   const { admit, authorizer, audit, formerUrls, planes, log } = options;
   return {
-    decide: (tokenIds) => ({
-      ...decideTokens(tokenIds, admit, { generation, nowMs: Date.now }),
-      failing: planes.failing,
-    }),
+    decide(tokenIds) {
+      const decided = decideTokens(tokenIds, admit, { generation, nowMs: Date.now });
+      track(decided);
+      return { ...decided, failing: planes.failing };
+    },
     async findRoute(cluster) {
       const target = await planes.findTarget(cluster);
       return target &&

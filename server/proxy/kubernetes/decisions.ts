@@ -34,7 +34,8 @@ interface Entry extends Omit<Decided, "tokens"> {
   usedMs: number;
 }
 
-const LEASE_MS = 1_000;
+/** How long a decision may be used. */
+export const LEASE_MS = 1_000;
 
 /** How long the lease of an unused token is renewed, so that its next request need not wait. */
 const KEPT_MS = 30_000;
