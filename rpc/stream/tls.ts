@@ -10,11 +10,10 @@
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import type { Duplex } from "node:stream";
 import tls from "node:tls";
 import { CodedError } from "../../base/errors.ts";
 import { isIssuedBy, parseCaBundle } from "./client_certificate.ts";
-import { duplexOf, SocketStream } from "./duplex.ts";
+import { type Carrier, duplexOf, MAX_UNDECRYPTED_BYTES, SocketStream } from "./duplex.ts";
 import type { ByteStream } from "./stream.ts";
 
 /** A byte stream that is encrypted. */
@@ -38,6 +37,8 @@ export interface TlsClientOptions {
   readonly verifyAddress?: string;
   /** Accepts any certificate, for a peer that is not known yet. */
   readonly insecure?: boolean;
+  /** Uses large reads from the start, which costs less CPU but more memory per connection. */
+  readonly isBulk?: boolean;
   readonly alpn?: readonly string[];
   /** Time for the handshake, in milliseconds. */
   readonly timeoutMs?: number;
@@ -102,7 +103,7 @@ export async function wrapTlsClient(
       "TLS needs a name or an address to verify the server's certificate against",
     );
   }
-  const carrier = duplexOf(stream);
+  const carrier = duplexOf(stream, options.isBulk);
   const socket = tls.connect({
     socket: carrier,
     ALPNProtocols: [...alpn],
@@ -201,7 +202,7 @@ export function normalizeKey(pem: string): string {
 
 async function handshake(
   socket: tls.TLSSocket,
-  carrier: Duplex,
+  carrier: Carrier,
   event: "secureConnect" | "secure",
   timeoutMs = HANDSHAKE_TIMEOUT_MS,
 ): Promise<TlsStream> {
@@ -219,6 +220,12 @@ async function handshake(
     };
     const timer = setTimeout(() => fail(new Error("the handshake timed out")), timeoutMs);
     const closed = (): void => fail(new Error("the peer closed the connection"));
+    let receivedBytes = 0;
+    carrier.admit = (bytes) => {
+      receivedBytes += bytes;
+      if (receivedBytes > MAX_UNDECRYPTED_BYTES) fail(new Error("the handshake is too long"));
+      return undefined;
+    };
     socket.once("error", fail);
     socket.once("close", closed);
     // Until the handshake completes, the TLS socket does not see the end of the underlying stream.
@@ -239,16 +246,16 @@ async function handshake(
 class SecuredStream implements TlsStream {
   readonly alpn: string | undefined;
   readonly #plain: SocketStream;
-  readonly #carrier: Duplex;
+  readonly #carrier: Carrier;
   /** Clients parse the peer's certificate on demand: they rarely need it, and may be thousands. */
   #showing: tls.TLSSocket | undefined;
   #shown: X509Certificate | undefined;
 
-  constructor(socket: tls.TLSSocket, carrier: Duplex, isServer: boolean) {
+  constructor(socket: tls.TLSSocket, carrier: Carrier, isServer: boolean) {
     this.alpn = socket.alpnProtocol || undefined;
     if (isServer) this.#shown = certificateOf(socket);
     else this.#showing = socket;
-    this.#plain = new SocketStream(socket);
+    this.#plain = new SocketStream(socket, carrier);
     this.#carrier = carrier;
   }
 
