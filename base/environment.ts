@@ -43,8 +43,8 @@ export function missingEnvironment(): string {
 }
 
 /**
- * Restores the default polling interval for workers that start later. They talk only to the main
- * thread and to one socket that they poll themselves, so frequent polling would only cost CPU.
+ * Restores the default polling interval for workers that start later. They are rarely busy for many
+ * ticks, and the tunnel polls its socket itself, so frequent polling would only cost CPU.
  */
 export function resetEventIntervalForWorkers(): void {
   Deno.env.delete(EVENT_INTERVAL[0]);

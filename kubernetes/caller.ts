@@ -158,7 +158,14 @@ function dial(
     stream = await net.dial(host, port, { signal });
     // Close a connection that was established after the timeout.
     if (signal.aborted) stream.close();
-    return await wrapTlsClient(stream, { ...credentials, verifyAddress: SERVER_NAME, alpn });
+    // An HTTP/2 connection carries the responses of many requests.
+    const isBulk = alpn.includes("h2");
+    return await wrapTlsClient(stream, {
+      ...credentials,
+      verifyAddress: SERVER_NAME,
+      alpn,
+      isBulk,
+    });
   });
 }
 

@@ -108,9 +108,11 @@ export class ProxyClients<P> {
     if (oldest !== undefined && this.#unauthenticated.size >= MAX_UNAUTHENTICATED) {
       this.#end(oldest);
     }
-    const { confirm = () => true } = this.#options;
+    const { confirm } = this.#options;
+    const gated = confirm &&
+      gatedStream(stream, () => client.open === undefined || confirm(client.open));
     const client: ProxyClient<P> = {
-      peer: new Peer(gatedStream(stream, () => client.open === undefined || confirm(client.open))),
+      peer: new Peer(gated ?? stream),
       remoteAddress,
       deadlineMs: this.#options.clock.nowMs() + FIRST_REQUEST_MS,
       open: undefined,

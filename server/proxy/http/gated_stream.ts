@@ -12,8 +12,8 @@ import { CodedError } from "../../../base/errors.ts";
 import { Slicer } from "../../../base/slicer.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 
-/** All clients share a slice of each tick, so that none starves the tunnel or the controllers. */
-const slicer = new Slicer({ sliceMs: 5, renewal: "turn" });
+/** All clients share a slice of each tick, so that none starves the tunnel. */
+const slicer = new Slicer({ sliceMs: 5 });
 
 /** One TLS record. It limits the work between two checks, also for a body of one-byte chunks. */
 const MAX_READ_BYTES = 16 * 1024;

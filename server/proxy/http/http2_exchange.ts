@@ -12,6 +12,7 @@
 import { Buffer } from "node:buffer";
 import { STATUS_CODES } from "node:http";
 import { setImmediate } from "node:timers";
+import type { Timer } from "../../../base/timers.ts";
 import { checkFields, findField, formatHead, type RequestHead } from "../../../rpc/http1/head.ts";
 import { DEFAULT_FRAME_BYTES, Http2Code } from "../../../rpc/http2/frames.ts";
 import type { H2Stream, StreamEvents } from "../../../rpc/http2/h2_stream.ts";
@@ -20,6 +21,7 @@ import { encodedBound } from "../../../rpc/http2/hpack_encoder.ts";
 import type { Session } from "../../../rpc/http2/session.ts";
 import { releaseBuffer, takeBuffer } from "../../../rpc/stream/buffers.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import { fineTimers } from "../../../rpc/stream/timers.ts";
 import { writeAll } from "../../../rpc/stream/write_all.ts";
 import type { ProxyClient } from "./clients.ts";
 
@@ -31,6 +33,9 @@ export type Outcome = "complete" | "unanswered" | "aborted";
 
 const GET = { fields: [":method", "GET", ":scheme", "https"] };
 const NOTHING = new Uint8Array();
+
+/** How long the head of a watch waits for a body that may not come for hours. */
+const HEAD_DELAY_MS = 10;
 
 /**
  * Converts the headers of a GET request, which must have no hop-by-hop headers. Returns `undefined`
@@ -79,6 +84,7 @@ class ResponseRelay implements StreamEvents {
   /** The unsent body bytes are the first `#size` bytes of this pooled buffer. */
   #body: Uint8Array = NOTHING;
   #size = 0;
+  #headTimer: Timer | undefined;
   #isChunked = false;
   #isWriting = false;
   /** How the response ends, once the unsent bytes are written. */
@@ -101,6 +107,7 @@ class ResponseRelay implements StreamEvents {
 
   /** Ends the request now. Later calls have no effect. */
   end(outcome: Outcome): void {
+    this.#headTimer?.clear();
     this.#stream?.reset(Http2Code.Cancel);
     this.#onEnd?.(outcome);
     this.#onEnd = undefined;
@@ -123,8 +130,11 @@ class ResponseRelay implements StreamEvents {
     } catch {
       return this.end("unanswered");
     }
-    // The body of a known length follows at once, and shares a write with the head.
-    if (this.#isChunked || endStream) this.onData(NOTHING, 0, 0, endStream);
+    // The body usually follows at once, and shares a write with the head.
+    if (endStream) this.onData(NOTHING, 0, 0, endStream);
+    else if (this.#isChunked) {
+      this.#headTimer = fineTimers.after(HEAD_DELAY_MS, () => this.#write());
+    }
   }
 
   onData(buffer: Uint8Array, start: number, end: number, endStream: boolean): void {
@@ -149,6 +159,7 @@ class ResponseRelay implements StreamEvents {
   }
 
   async #write(): Promise<void> {
+    this.#headTimer?.clear();
     this.#isWriting = true;
     try {
       // Let the session handle the other frames of this read first.

@@ -4,7 +4,7 @@
 
 import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
 import { Http2Code } from "../../../rpc/http2/frames.ts";
-import { withLimits } from "../../../rpc/http2/limits.ts";
+import { type Limits, withLimits } from "../../../rpc/http2/limits.ts";
 import { Session } from "../../../rpc/http2/session.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 import { MAX_REPLY_HEAD_BYTES } from "./exchange.ts";
@@ -23,13 +23,17 @@ const LIMITS = withLimits({
 /** Requests have no body, and the window of its stream limits what a response buffers. */
 const NO_BUDGET = { heldBytes: 0, maxHeldBytes: 0, unsentBytes: 0, maxUnsentBytes: 0 };
 
-/** Starts HTTP/2 as a client. The connection closes after `idleMs` without requests. */
-export function startSession(stream: ByteStream, idleMs: number, onClosed: () => void): Session {
+/** Starts HTTP/2 as a client. The connection closes after `limits.idleMs` without requests. */
+export function startSession(
+  stream: ByteStream,
+  limits: Partial<Limits>,
+  onClosed: () => void,
+): Session {
   const session: Session = new Session({
     stream,
     reader: new FrameReader(stream),
     isServer: false,
-    limits: { ...LIMITS, idleMs },
+    limits: { ...LIMITS, ...limits },
     budget: NO_BUDGET,
     events: {
       onClosed,

@@ -199,3 +199,23 @@ Deno.test("an HTTP/2 watch ends with its client, its token or its control plane"
   proxy.nowMs += 60_000;
   strictEqual(await failed.client.body(), "\r\n");
 });
+
+Deno.test("an old or failing HTTP/2 connection takes no requests, and closes after its last", async () => {
+  for (const cause of ["old", "failing"]) {
+    await using proxy = startHttp2Proxy();
+    const silent = await proxy.ask("GET");
+    const watch = await proxy.get("ann", "new");
+    await watch.client.head();
+    if (cause === "failing") proxy.failing.set("one-a", 0);
+    proxy.nowMs += cause === "old" ? 3_600_001 : 20_000;
+    // The review that ends this client also drains the connection.
+    await silent.body();
+    proxy.failing.clear();
+    await proxy.get("ann", "new");
+    watch.stream.send(-1, Buffer.from("event"), true);
+    strictEqual(await watch.client.body("chunked"), "event");
+    const { session } = watch.stream;
+    ok(session instanceof Session);
+    while (!session.closed) await nextTick();
+  }
+});

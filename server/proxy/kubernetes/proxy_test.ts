@@ -155,3 +155,35 @@ Deno.test("the proxy stops using a control plane that fails its probes", async (
   proxy.nowMs += 60_000;
   strictEqual(await client.body(), "");
 });
+
+Deno.test("requests do not wait for the main thread while their decision is current", async () => {
+  await using proxy = startProxy();
+  const { client, server } = await proxy.begin(request("GET /", "ann"), OK);
+  proxy.hang();
+  proxy.nowMs += 999;
+  await client.send(request("DELETE /", "ann"));
+  await server.head();
+  await server.send(OK);
+  match(await client.head(), /200/);
+  strictEqual(proxy.events.length, 2);
+});
+
+Deno.test("a hanging main thread pauses exec, which resumes only if it is still allowed", async () => {
+  await using proxy = startProxy();
+  const exec = (user: string) =>
+    proxy.begin(request("POST /exec", user, ...UPGRADE), "HTTP/1.1 101 Go\r\n\r\n");
+  const silent = await proxy.ask("GET");
+  const [kept, revoked] = [await exec("root"), await exec("ann")];
+  const resume = proxy.hang();
+  proxy.nowMs += 60_000;
+  const late = await proxy.ask(request("GET /", "ann"));
+  for (const wire of [kept.client, kept.server, revoked.client, revoked.server]) {
+    await wire.send("data.");
+  }
+  await silent.body();
+  proxy.groups.delete("ann");
+  resume();
+  deepStrictEqual([await kept.client.until("."), await kept.server.until(".")], ["data", "data"]);
+  deepStrictEqual([await revoked.client.body(), await revoked.server.body()], ["", ""]);
+  match(await late.head(), /401/);
+});

@@ -122,7 +122,7 @@ export class Upstreams {
     }
     const key = keyOf(admission);
     const sessions = this.#sessions.get(key) ?? new Map<Session, Connection>();
-    const session = startSession(stream, IDLE_MS, () => {
+    const session = startSession(stream, { idleMs: IDLE_MS }, () => {
       sessions.delete(session);
       if (sessions.size === 0) this.#sessions.delete(key);
     });
