@@ -4,8 +4,8 @@
  * Measures the Kubernetes proxy against a direct connection to the same real API server, and against
  * nginx over wireguard-go. The routes take turns, and each figure is the median of the rounds.
  *
- * The server is a separate process with accounts, TLS and the audit log. Both proxies reach the API
- * server through the user-space tunnel of an emulated machine, on the same cores.
+ * `BATUTA_BENCH_BASELINE` names an earlier executable, which gets a cluster of its own.
+ * `docs/internals/benchmarks.md` describes the method.
  *
  * Needs root, `nginx` and `wireguard-go`. Everything runs in a network namespace of its own.
  *
@@ -13,94 +13,86 @@
  */
 
 import { ok } from "node:assert/strict";
-import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
-import { hardwareOf } from "../../lab/hardware.ts";
-import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
-import { readDirectKubeconfig } from "../support/secured_cluster.ts";
-import { TextLineStream } from "../support/line_stream.ts";
 import { isPossible, must, note } from "../support/wireguard_go.ts";
 import { median, report, sized } from "./figures.ts";
-import { startProgram } from "./line_process.ts";
-import { CLIENTS, measureRound, type Round, type Route, warmUp, WATCHES } from "./proxy_client.ts";
-import type { MachineRequest } from "./proxy_machine.ts";
-import { childrenOf, startNginx } from "./proxy_nginx.ts";
+import {
+  type BusyRound,
+  CLIENTS,
+  measureBusy,
+  measureRound,
+  type Round,
+  type Route,
+  warmUp,
+  WATCHES,
+} from "./proxy_client.ts";
+import { startNginx } from "./proxy_nginx.ts";
+import { type Site, startSite, whileBusy } from "./proxy_server.ts";
 
-const WARM_UP_MS = sized(5_000, 2_000);
-const PHASE_MS = sized(2_000, 1_000);
+const BASELINE = Deno.env.get("BATUTA_BENCH_BASELINE") || undefined;
+const WARM_UP_REQUESTS = sized(15_000, 1_000);
+const PHASE_MS = sized(1_500, 1_000);
 const ROUNDS = sized(3, 1);
 const IN_NAMESPACE = "--in-namespace";
 
-async function directRoute(directory: string, machinePid: number): Promise<Route> {
-  const { clusters: [{ cluster }], users: [{ user }] } = readDirectKubeconfig(directory);
-  const tls = {
-    caCerts: [atob(cluster["certificate-authority-data"])],
-    cert: atob(user["client-certificate-data"]),
-    key: atob(user["client-key-data"]),
-  };
-  // Each program of Kubernetes runs under a shell.
-  const api = (await Promise.all((await childrenOf(machinePid)).map(childrenOf))).flat();
-  const pids = { proxy: [], machine: [], api };
-  return { url: cluster.server, tls, headers: {}, pids };
+/** A route, and the server whose engine is kept busy. nginx shares its core with that server. */
+interface Contender {
+  readonly name: string;
+  readonly route: Route;
+  readonly site: Site;
+  readonly rounds: Partial<Round & BusyRound>[];
 }
 
-async function startRoutes(cleanup: AsyncDisposableStack) {
-  const programs = findKubernetesPrograms();
-  ok(programs, "The programs of Kubernetes are not on the path; see docs/reference/lab.md");
-  const directory = cleanup.adopt(
-    await Deno.makeTempDir(),
-    (path) => Deno.remove(path, { recursive: true }),
-  );
-  const server = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", import.meta.resolve("./proxy_server.ts"), hardwareOf(DEFAULT_SEED, 1).uuid],
-    stdin: "piped",
-    stdout: "piped",
-  }).spawn();
-  cleanup.defer(async () => void await Promise.all([server.stdin.close(), server.status]));
-  const lines = server.stdout.pipeThrough(new TextDecoderStream()).pipeThrough(new TextLineStream())
-    .getReader();
-  const machine = cleanup.adopt(startProgram("proxy_machine.ts"), (program) => program.stop());
-  const kubernetes = { programs, directory: `${directory}/kubernetes` };
-  const kernelArgs = (await lines.read()).value ?? "";
-  await machine.ask({ kind: "machine", kernelArgs, kubernetes } satisfies MachineRequest);
-  const { url, token, ca } = JSON.parse((await lines.read()).value ?? "");
-  const direct = await directRoute(directory, machine.pid);
-  const ours: Route = {
-    url,
-    tls: { caCerts: [ca] },
-    headers: { authorization: `Bearer ${token}` },
-    pids: { ...direct.pids, proxy: [server.pid], machine: [machine.pid] },
+function reportAgainst(ours: Contender, other: Contender): void {
+  const peer = other.name;
+  const compare = (name: string, key: keyof (Round & BusyRound), unit = "ms"): void => {
+    const of = ({ rounds }: Contender) => median(rounds.flatMap((round) => round[key] ?? []));
+    const title = peer === "direct" ? name : `against ${peer}: ${name}`;
+    report(title, of(ours), unit, { peer, peerValue: of(other) });
   };
-  const [cluster] = Deno.readDirSync(kubernetes.directory);
-  const nginx = await startNginx(direct, `${kubernetes.directory}/${cluster?.name}`, cleanup);
-  return { ours, direct, nginx };
+  const listing = `get nodes, ${CLIENTS} clients`;
+  compare(listing, "rate", "requests/s");
+  compare(`${listing} beside ${WATCHES} watches`, "watched", "requests/s");
+  compare("first byte, open connection", "kept");
+  compare("first byte, new connection", "fresh");
+  compare(`a write reaches ${WATCHES} watches`, "event");
+  compare("CPU of Kubernetes per request", "apiCpu");
+  if (peer === "direct") return;
+  compare("CPU of the proxy per request, tunnel included", "proxyCpu");
+  compare("CPU of the emulated machine per request", "machineCpu");
+  compare(`busy engine: ${listing}`, "busyRate", "requests/s");
+  compare("busy engine: first byte", "busyMedian");
+  compare("busy engine: first byte, 99th percentile", "busySlow");
 }
 
 async function main(): Promise<void> {
   await must("ip", "link", "set", "lo", "up");
   await using cleanup = new AsyncDisposableStack();
-  const routes = await startRoutes(cleanup);
-  const names = ["ours", "direct", "nginx"] as const;
-  const rounds: Record<typeof names[number], Round[]> = { ours: [], direct: [], nginx: [] };
-  for (const name of names) await warmUp(routes[name], WARM_UP_MS);
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const name of names) rounds[name].push(await measureRound(routes[name], PHASE_MS));
-  }
-  const compare = (peer: "direct" | "nginx", name: string, key: keyof Round, unit = "ms"): void => {
-    const of = (all: Round[]): number => median(all.map((round) => round[key]));
-    const title = peer === "direct" ? name : `against nginx: ${name}`;
-    report(title, of(rounds.ours), unit, { peer, peerValue: of(rounds[peer]) });
+  const site = await startSite(cleanup);
+  const all: Contender[] = [];
+  const add = (name: string, route: Route, of = site): Contender => {
+    const contender = { name, route, site: of, rounds: [] };
+    all.push(contender);
+    return contender;
   };
-  for (const peer of ["direct", "nginx"] as const) {
-    const listing = `get nodes, ${CLIENTS} clients`;
-    compare(peer, listing, "rate", "requests/s");
-    compare(peer, `${listing} beside ${WATCHES} watches`, "watched", "requests/s");
-    compare(peer, "first byte, open connection", "kept");
-    compare(peer, "first byte, new connection", "fresh");
-    compare(peer, `a write reaches ${WATCHES} watches`, "event");
-    compare(peer, "CPU of Kubernetes per request", "apiCpu");
+  const ours = add("ours", site.proxied);
+  add("nginx", await startNginx(site.direct, site.credentials, cleanup));
+  if (BASELINE !== undefined) {
+    const earlier = await startSite(cleanup, BASELINE);
+    add("baseline", earlier.proxied, earlier);
   }
-  compare("nginx", "CPU of the proxy per request, tunnel included", "proxyCpu");
-  compare("nginx", "CPU of the emulated machine per request", "machineCpu");
+  const proxies = [...all];
+  add("direct", site.direct);
+  for (const { route } of proxies) await warmUp(route, WARM_UP_REQUESTS);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { route, rounds } of all) rounds.push(await measureRound(route, PHASE_MS));
+  }
+  // These come last, so that their garbage is not counted as CPU time of requests.
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { route, site, rounds } of proxies) {
+      rounds.push(await whileBusy(site, () => measureBusy(route, PHASE_MS)));
+    }
+  }
+  for (const other of all.slice(1)) reportAgainst(ours, other);
 }
 
 if (Deno.args.includes(IN_NAMESPACE)) await main();

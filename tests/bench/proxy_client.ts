@@ -90,9 +90,24 @@ async function load(send: Client, { pids }: Route, forMs: number) {
 }
 
 /** Warms up the JIT compilers and the caches. */
-export async function warmUp(route: Route, forMs: number): Promise<void> {
+export async function warmUp(route: Route, requests: number): Promise<void> {
   using send = connect(route);
-  await load(send, route, forMs);
+  await Promise.all(Array.from({ length: CLIENTS }, async () => {
+    for (let sent = 0; sent < requests; sent += CLIENTS) await firstByteMs(send);
+  }));
+}
+
+/** The results under a busy engine: requests per second, and times to the first byte in ms. */
+export type BusyRound = Record<"busyRate" | "busyMedian" | "busySlow", number>;
+
+/** Measures for about twice `phaseMs`. */
+export async function measureBusy(route: Route, phaseMs: number): Promise<BusyRound> {
+  using send = connect(route);
+  await Promise.all(Array.from({ length: CLIENTS }, () => firstByteMs(send)));
+  const busyRate = (await load(send, route, phaseMs)).rate;
+  const times = (await repeat(phaseMs, () => firstByteMs(send))).sort((a, b) => a - b);
+  const busySlow = times[Math.floor(times.length * 0.99)] ?? NaN;
+  return { busyRate, busyMedian: median(times), busySlow };
 }
 
 /** Measures one round, which takes about four times `phaseMs`. */

@@ -13,10 +13,10 @@ import { endChild } from "../support/child_process.ts";
 import { freeTcpPort, within } from "../support/server_process.ts";
 import { MACHINE_ADDRESS, must, run, startWireguardGo } from "../support/wireguard_go.ts";
 import type { Route } from "./proxy_client.ts";
+import { onProxyCore } from "./proxy_cores.ts";
 import { startProgram } from "./line_process.ts";
 import type { RelayRequest } from "./proxy_machine.ts";
 
-const WORKERS = navigator.hardwareConcurrency;
 const TOKEN = crypto.randomUUID();
 
 /** The IDs of the processes that a process has started. */
@@ -28,7 +28,7 @@ export async function childrenOf(pid: number): Promise<number[]> {
 /** nginx serves the API server's own certificate, which is valid for 127.0.0.1. */
 function configOf(credentials: string, port: number, apiPort: number): string {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-  return `daemon off; user root; pid nginx.pid; worker_processes ${WORKERS};
+  return `daemon off; user root; pid nginx.pid; worker_processes 1;
     events { worker_connections 4096; }
     http {
       ${temporary.map((name) => `${name}_temp_path ${name};`).join(" ")}
@@ -79,7 +79,7 @@ async function startTunnel(directory: string, port: number, cleanup: AsyncDispos
   );
   // The control socket of wireguard-go is named after the link, and all namespaces share it.
   const link = `btpx${Deno.pid}`;
-  const daemon = cleanup.use(await startWireguardGo(link));
+  const daemon = cleanup.use(await onProxyCore(() => startWireguardGo(link)));
   await Deno.writeTextFile(`${directory}/wireguard.key`, server.privateKey);
   await must("wg", "set", link, "private-key", `${directory}/wireguard.key`);
   const peer = ["allowed-ips", `${MACHINE_ADDRESS}/128`, "endpoint", `127.0.0.1:${udpPort}`];
@@ -106,12 +106,14 @@ export async function startNginx(
   const [port, apiPort] = [freeTcpPort(), Number(new URL(direct.url).port)];
   const { relay, daemon } = await startTunnel(directory, apiPort, cleanup);
   await Deno.writeTextFile(`${directory}/nginx.conf`, configOf(credentials, port, apiPort));
-  const nginx = new Deno.Command("nginx", { args: ["-p", directory, "-c", "nginx.conf"] }).spawn();
+  const nginx = await onProxyCore(() =>
+    new Deno.Command("nginx", { args: ["-p", directory, "-c", "nginx.conf"] }).spawn()
+  );
   cleanup.defer(async () => void await endChild(nginx));
   let workers: number[] = [];
   await within(10_000, "nginx has started", async () => {
     workers = await childrenOf(nginx.pid);
-    return workers.length === WORKERS;
+    return workers.length === 1;
   });
   return {
     url: `https://127.0.0.1:${port}`,
