@@ -7,7 +7,9 @@ import { fetchCommit, type FetchOptions } from "./fetch.ts";
 import { GIT_LIMITS, type GitLimits } from "./limits.ts";
 import { parseHostKeys, type Remote } from "./remote.ts";
 import { checkPrivateKey } from "./ssh.ts";
-import { createRepository, HAS_SSHD, serveHttps, serveSsh } from "./testing.ts";
+import { createRepository, HAS_GIT, HAS_SSHD, serveHttps, serveSsh } from "./testing.ts";
+
+const gitTest = HAS_GIT ? Deno.test : Deno.test.ignore;
 
 function fetchFrom(remote: Remote, options: Partial<FetchOptions> = {}) {
   return fetchCommit(remote, { ref: "", signal: new AbortController().signal, ...options });
@@ -29,7 +31,7 @@ function noise(length: number): Uint8Array {
 }
 
 for (const format of ["sha1", "sha256"]) {
-  Deno.test(`HTTPS fetches branches, tags and commits of a ${format} repository`, async () => {
+  gitTest(`HTTPS fetches branches, tags and commits of a ${format} repository`, async () => {
     await using repository = await createRepository(`--object-format=${format}`);
     await using server = await serveHttps(repository);
     const { remote } = server;
@@ -53,25 +55,28 @@ for (const format of ["sha1", "sha256"]) {
   });
 }
 
-Deno.test("HTTPS checks the CA and the password, and follows redirects only within a host", async () => {
-  await using repository = await createRepository();
-  await using server = await serveHttps(repository);
-  const { remote } = server;
-  const commit = await repository.commit({ a: "a" });
-  await rejects(fetchFrom({ ...remote, password: "wrong" }), { code: "unauthenticated" });
-  await rejects(fetchFrom({ ...remote, ca: "" }), { code: "unavailable" });
-  await rejects(fetchFrom({ ...remote, url: `${remote.url}x` }), { code: "notFound" });
-  const old = { ...remote, url: remote.url.replace("fleet.git", "old") };
-  server.intercept = ({ url }) =>
-    url.includes("/old/") ? Response.redirect(url.replace("old", "fleet.git"), 301) : undefined;
-  strictEqual((await fetchFrom(old)).commit, commit);
-  server.intercept = ({ url }) => Response.redirect(url.replace("127.0.0.1", "localhost"), 302);
-  await rejects(fetchFrom(remote), { message: /redirects to https:\/\/localhost/ });
-  server.intercept = () => new Response("<html>Sign in</html>");
-  await rejects(fetchFrom(remote), { message: /smart HTTP/ });
-});
+gitTest(
+  "HTTPS checks the CA and the password, and follows redirects only within a host",
+  async () => {
+    await using repository = await createRepository();
+    await using server = await serveHttps(repository);
+    const { remote } = server;
+    const commit = await repository.commit({ a: "a" });
+    await rejects(fetchFrom({ ...remote, password: "wrong" }), { code: "unauthenticated" });
+    await rejects(fetchFrom({ ...remote, ca: "" }), { code: "unavailable" });
+    await rejects(fetchFrom({ ...remote, url: `${remote.url}x` }), { code: "notFound" });
+    const old = { ...remote, url: remote.url.replace("fleet.git", "old") };
+    server.intercept = ({ url }) =>
+      url.includes("/old/") ? Response.redirect(url.replace("old", "fleet.git"), 301) : undefined;
+    strictEqual((await fetchFrom(old)).commit, commit);
+    server.intercept = ({ url }) => Response.redirect(url.replace("127.0.0.1", "localhost"), 302);
+    await rejects(fetchFrom(remote), { message: /redirects to https:\/\/localhost/ });
+    server.intercept = () => new Response("<html>Sign in</html>");
+    await rejects(fetchFrom(remote), { message: /smart HTTP/ });
+  },
+);
 
-Deno.test("a fetch stops at each limit", async () => {
+gitTest("a fetch stops at each limit", async () => {
   await using repository = await createRepository();
   await using server = await serveHttps(repository);
   const { remote } = server;
@@ -99,7 +104,7 @@ Deno.test("a fetch stops at each limit", async () => {
   await rejects(checkOut(remote), { code: "unavailable", message: /ended early/ });
 });
 
-Deno.test("paths and symbolic links cannot leave the repository", async () => {
+gitTest("paths and symbolic links cannot leave the repository", async () => {
   await using repository = await createRepository();
   await using server = await serveHttps(repository);
   await repository.commit({
@@ -125,7 +130,7 @@ Deno.test("paths and symbolic links cannot leave the repository", async () => {
 // `ssh2` does not finish the decryption of a packet that is cut off when a connection closes.
 const OVER_SSH = { ignore: !HAS_SSHD, sanitizeResources: false };
 
-Deno.test("SSH checks the host key and the user's key", OVER_SSH, async () => {
+gitTest("SSH checks the host key and the user's key", OVER_SSH, async () => {
   await using repository = await createRepository();
   await using server = await serveSsh(repository);
   const { remote } = server;

@@ -12,8 +12,12 @@ import type { Remote } from "./remote.ts";
 
 const SSHD = "/usr/sbin/sshd";
 
-export const HAS_SSHD = existsSync(SSHD) &&
-  (Deno.env.get("PATH") ?? "").split(":").some((folder) => existsSync(`${folder}/ssh-keygen`));
+function isOnPath(name: string): boolean {
+  return (Deno.env.get("PATH") ?? "").split(":").some((folder) => existsSync(`${folder}/${name}`));
+}
+
+export const HAS_GIT = isOnPath("git");
+export const HAS_SSHD = existsSync(SSHD) && isOnPath("ssh-keygen");
 
 /** The password of every HTTPS test server. */
 export const GIT_PASSWORD = "test-deploy-token";

@@ -16,6 +16,7 @@ import type { Files } from "../../soulstack/destiny/source/sources.ts";
 import { MANIFEST, member, playOrder, refused } from "../../soulstack/destiny/testing.ts";
 import { openPrograms } from "../../soulstack/keeper/programs/programs.ts";
 import { Git } from "../../soulstack/keeper/sources/git.ts";
+import { hasProgram } from "../support/run_program.ts";
 import { writeFiles } from "../support/write_files.ts";
 
 const BYTES = Uint8Array.from({ length: 256 }, (_, index) => index);
@@ -104,7 +105,9 @@ function checkCopies(files: Files, root: string): void {
   match(refused(() => send({ tree: "files/tree" })), /tree\/up": The symbolic links form a loop/);
 }
 
-Deno.test("files are copied alike from a folder and from Git, and never from outside", async () => {
+Deno.test("files are copied alike from a folder and from Git, and never from outside", {
+  ignore: !hasProgram("git"),
+}, async () => {
   using folder = makeFolder();
   const root = tidyPath(join(folder.path, "site"));
   writeRepository(root);
