@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert/strict";
 import { INVISIBLE } from "../../base/control_characters.ts";
+import { SEED } from "../../base/testing_seed.ts";
 import { maskValues } from "../../lang/secret_references.ts";
 import { secretsOfConfig } from "../../talos/config/redact.ts";
 import { excerptOf } from "./log_excerpt.ts";
@@ -66,7 +67,7 @@ Deno.test("any log gives a short excerpt without control characters or parts of 
     ...[SECRET, split, "Error: ", '"command failed" err=', '{"msg":"', '"}', '"', "\\", "\\u001b"],
     ...["\x1b[31m", "\x00", "\r", "\u202e", "\ud83d", "😀", "null", " ", "x".repeat(230), "://"],
   ];
-  let state = 1;
+  let state = SEED;
   const below = (limit: number): number => (state = state * 48_271 % 2_147_483_647) % limit;
   const some = <T>(most: number, make: () => T): T[] => Array.from({ length: below(most) }, make);
   for (let run = 0; run < 400; run++) {
