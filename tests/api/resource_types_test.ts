@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Compares the definition of every type of the public client, and round-trips random content.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { match } from "node:assert/strict";
 import { bundleCtl } from "../../scripts/bundle_ctl.ts";

@@ -5,6 +5,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { simulateClusters } from "../simulation/clusters/life.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>
   simulateSeeds("clusters", 25));
@@ -12,7 +13,7 @@ Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
   simulateSeeds("adoption", 10));
 
-Deno.test("the cluster simulation is deterministic for a seed", async () => {
+fullTest("the cluster simulation is deterministic for a seed", async () => {
   for (const seed of [1, 2, 3]) {
     deepStrictEqual(await simulateClusters(seed), await simulateClusters(seed));
   }

@@ -223,7 +223,7 @@ Deno.test("provision refuses wrong tokens and malformed requests, and writes not
   }
 });
 
-Deno.test("a machine joins over gRPC when UDP is blocked", async () => {
+fullTest("a machine joins over gRPC when UDP is blocked", async () => {
   await using server = await startServerProcess();
   const channel = createChannel({
     dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: server.provisionPort, signal }),

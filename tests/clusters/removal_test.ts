@@ -166,26 +166,29 @@ fullTest(
   },
 );
 
-Deno.test("the only control plane hands etcd to a successor with the same name, whose Node is kept", async () => {
-  await using running = await startCluster(1, 0);
-  const { server, world, state, machines: [old], cluster } = running;
-  if (old === undefined) throw new Error("There is no machine");
-  const [node] = await listResources(state, MachineSetNode);
-  const [identity] = await listResources(state, ClusterMachineIdentity);
-  await using next = startTestMachine(server, world);
-  await next.powerOff();
-  const data = "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: 'off'\n" +
-    `hostname: ${identity?.spec.nodename}\n`;
-  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CLUSTER_MACHINE]: next.uuid };
-  await createResource(state, ConfigPatch, "400-name", { data }, labels);
-  await createResource(state, MachineSetNode, next.uuid, {}, node?.metadata.labels);
-  await removeNode(state, old);
-  await untilItWaits(state, old, /etcd/);
-  match((await ctl(server, "machine", "release", old.uuid))[1], /add --lose-etcd/);
-  next.powerOn();
-  await untilGone(state, old);
-  deepStrictEqual(cluster.etcd.members().map(({ machineId }) => machineId), [next.uuid]);
-  strictEqual(next.calls.get("Bootstrap"), undefined);
-  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
-  deepStrictEqual(cluster.nodes.list().map(({ unschedulable }) => unschedulable), [false]);
-});
+fullTest(
+  "the only control plane hands etcd to a successor with the same name, whose Node is kept",
+  async () => {
+    await using running = await startCluster(1, 0);
+    const { server, world, state, machines: [old], cluster } = running;
+    if (old === undefined) throw new Error("There is no machine");
+    const [node] = await listResources(state, MachineSetNode);
+    const [identity] = await listResources(state, ClusterMachineIdentity);
+    await using next = startTestMachine(server, world);
+    await next.powerOff();
+    const data = "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: 'off'\n" +
+      `hostname: ${identity?.spec.nodename}\n`;
+    const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CLUSTER_MACHINE]: next.uuid };
+    await createResource(state, ConfigPatch, "400-name", { data }, labels);
+    await createResource(state, MachineSetNode, next.uuid, {}, node?.metadata.labels);
+    await removeNode(state, old);
+    await untilItWaits(state, old, /etcd/);
+    match((await ctl(server, "machine", "release", old.uuid))[1], /add --lose-etcd/);
+    next.powerOn();
+    await untilGone(state, old);
+    deepStrictEqual(cluster.etcd.members().map(({ machineId }) => machineId), [next.uuid]);
+    strictEqual(next.calls.get("Bootstrap"), undefined);
+    await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+    deepStrictEqual(cluster.nodes.list().map(({ unschedulable }) => unschedulable), [false]);
+  },
+);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Manages one cluster of emulated machines as a pipeline does: with Terraform, plans and secrets.
 

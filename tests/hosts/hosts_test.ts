@@ -21,6 +21,9 @@ import { SYSTEM_CASES } from "./system_cases.ts";
 import { USER_CASES } from "./user_cases.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
+/** One case for each real program. The tier `full` has the others. */
+const REQUIRED = / drives? |^core\.(?:cron|mount|sysctl|firewall manages|user and) /;
+
 const canRun = Deno.uid() === 0 && findProgram("debootstrap") !== undefined &&
   (await runProgram([
       "unshare",
@@ -49,10 +52,13 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...SERVICE_CASES,
       ...PACKAGE_CASES,
       ...USER_CASES,
-      ...WITH_FULL_TIER ? { ...EXAMPLE_CASES, ...SSH_CASES, ...PATCH_CASES } : {},
+      ...EXAMPLE_CASES,
+      ...SSH_CASES,
+      ...PATCH_CASES,
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;
+    if (!WITH_FULL_TIER && !REQUIRED.test(name)) continue;
     await t.step(name, async () => {
       await using host = await startContainer(root, out);
       await check(host);

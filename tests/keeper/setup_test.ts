@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import assert from "node:assert/strict";
 import { rootCertificates } from "node:tls";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests the built-in time server and discovery service with machines that have no Internet access.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Sets up notifications and a staged upgrade from one file on an empty server.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Patches that break nothing at once reach one machine of the whole cluster, and their revert heals it.
 

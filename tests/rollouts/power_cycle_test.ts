@@ -3,15 +3,19 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import { simulateBadPatch, simulatePowerCycle } from "../simulation/power_cycle/power_cycle.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 Deno.test("after any finished rollout, the cluster survives a power cycle of all machines", () =>
   simulateSeeds("power-cycle", 12));
 
-Deno.test("a restore, or a second bad change on a broken canary, spreads no bad change", async () => {
-  for (const seed of [110, 122, 141, 200]) {
-    deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
-  }
-});
+fullTest(
+  "a restore, or a second bad change on a broken canary, spreads no bad change",
+  async () => {
+    for (const seed of [110, 122, 141, 200]) {
+      deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
+    }
+  },
+);
 
 const GUARDED = [
   ["firewall", "probes", /has closed port 2380/],
@@ -23,7 +27,7 @@ const GUARDED = [
 ] as const;
 
 for (const [patch, guard, damage] of GUARDED) {
-  Deno.test(`a bad ${patch} patch outlasts a power cycle only without the ${guard}`, async () => {
+  fullTest(`a bad ${patch} patch outlasts a power cycle only without the ${guard}`, async () => {
     deepStrictEqual((await simulateBadPatch(patch)).problems, []);
     match((await simulateBadPatch(patch, guard)).problems.join(), damage);
   });

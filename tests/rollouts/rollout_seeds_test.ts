@@ -3,6 +3,7 @@
 import { match } from "node:assert/strict";
 import { simulateBadChange } from "../simulation/bad_change.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
+import { fullTest } from "../support/full_tier.ts";
 
 Deno.test("no set has too many machines down in a rollout, whenever the server is killed", () =>
   simulateSeeds("rollout", 12));
@@ -10,7 +11,7 @@ Deno.test("no set has too many machines down in a rollout, whenever the server i
 Deno.test("a bad change reaches no more machines than a set allows, and its revert heals them", () =>
   simulateSeeds("bad-change", 16));
 
-Deno.test("the simulation detects a health gate that relies on Talos's readiness", async () => {
+fullTest("the simulation detects a health gate that relies on Talos's readiness", async () => {
   const found: string[] = [];
   for (let seed = 1; seed <= 40 && !/have run with/.test(found.join()); seed++) {
     found.push(...(await simulateBadChange(seed, 300, { hasEvidence: false })).problems);

@@ -14,10 +14,11 @@ import {
   startServerProcess,
   TALOS_VERSION,
 } from "../support/server_process.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const STORES: Readonly<Record<string, (directory: string) => string>> = {
   sqlite: (directory) => `kind: sqlite, sqlite: {path: ${directory}/state}`,
-  kv: (directory) => `kind: kv, kv: {path: ${directory}/state}`,
+  ...WITH_FULL_TIER && { kv: (directory) => `kind: kv, kv: {path: ${directory}/state}` },
 };
 
 for (const [kind, storeIn] of Object.entries(STORES)) {

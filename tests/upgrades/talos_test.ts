@@ -31,6 +31,7 @@ import {
   startUpgradeSite,
   untilStatus,
 } from "../support/talos_site.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const JOB =
@@ -231,10 +232,12 @@ Deno.test("an upgrade stops at a failure and reports it", async (t) => {
     "a dry run shows the plan, and a refusal its reasons": showsAPlan,
     "an image that cannot be pulled disturbs no machine": stopsAtAPull,
     "a machine that rolled back is marked, and the cluster is reverted": marksARevert,
-    "extensions and kernel arguments are applied by one upgrade": changesAnImage,
-    "a disruption budget blocks the upgrade until the user overrides it": stopsAtABudget,
-    "a rollback to an older etcd downgrades etcd first": rollsBackEtcd,
-    "an installed machine is upgraded before it joins a newer cluster": upgradesInMaintenance,
+    ...WITH_FULL_TIER && {
+      "extensions and kernel arguments are applied by one upgrade": changesAnImage,
+      "a disruption budget blocks the upgrade until the user overrides it": stopsAtABudget,
+      "a rollback to an older etcd downgrades etcd first": rollsBackEtcd,
+      "an installed machine is upgraded before it joins a newer cluster": upgradesInMaintenance,
+    },
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await t.step(name, () => step(pair))) break;
