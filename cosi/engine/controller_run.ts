@@ -19,7 +19,6 @@ import { createCollectorWork } from "./collect.ts";
 import type { DerivingController } from "./declaration.ts";
 import { createTransformWork } from "./derive.ts";
 import { classifyFailure, failureReason } from "./failures.ts";
-import type { Finalizers } from "./finalizers.ts";
 import type { ItemResult } from "./item.ts";
 import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
@@ -45,7 +44,6 @@ export interface RunShared {
   readonly tracer: Tracer;
   readonly timers: TimerQueue;
   readonly slicer: Slicer;
-  readonly finalizers: Finalizers;
   readonly waits: WaitRegistry;
   readonly backoff: BackoffBounds;
   readonly verifiesSkips: boolean;
@@ -344,7 +342,7 @@ function createWork(controller: Controller, shared: RunShared): Work {
   const types = controller.mapped.map(({ type }) => type);
   if (controller.shape !== "collector") types.push(controller.primary);
   const readerOf = createReaderFactory({ state, controller: name, types, onRead });
-  const writer = new StateWriter({ state, name, onWrite, finalizers: shared.finalizers });
+  const writer = new StateWriter({ state, name, onWrite });
   const outputs = new Outputs({ state, writer, name, declaration: controller.output, onRead });
   return controller.shape === "collector"
     ? createCollectorWork({

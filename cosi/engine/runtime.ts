@@ -14,7 +14,6 @@ import type { State } from "../state/state.ts";
 import { type BackoffBounds, ControllerRun, type RunShared } from "./controller_run.ts";
 import { requireCompatible } from "./dependencies.ts";
 import { destroyer } from "./destroyer.ts";
-import { Finalizers } from "./finalizers.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
 import { Slicer } from "../../base/slicer.ts";
@@ -170,7 +169,6 @@ function createShared(
     tracer: options.tracer ?? noTracer,
     timers: new TimerQueue(clock),
     slicer: new Slicer({ sliceMs: options.sliceMs ?? SLICE_MS, between: nextTimerTick }),
-    finalizers: new Finalizers(options.state),
     waits: new WaitRegistry(onWaitChanged),
     backoff: options.backoff ?? BACKOFF,
     verifiesSkips: options.verifiesSkips ?? false,

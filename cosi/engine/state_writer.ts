@@ -12,9 +12,11 @@ import type { Desired } from "../plan.ts";
 import type { Ref, ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
-import { createResource, draftOf, hasContent } from "../typed.ts";
-import { staleIfConflict } from "./failures.ts";
-import { Finalizers } from "./finalizers.ts";
+import { createResource, draftOf, findRaw, hasContent } from "../typed.ts";
+import { staleIfConflict, StaleRead } from "./failures.ts";
+
+/** The attempts of a finalizer edit after write conflicts. Then the whole reconcile is retried. */
+const FINALIZER_ATTEMPTS = 10;
 
 /** The dependencies of a {@linkcode StateWriter}. */
 export interface WriterOptions {
@@ -22,19 +24,15 @@ export interface WriterOptions {
   /** The controller's name: owner of its outputs, finalizer on its inputs. */
   readonly name: string;
   readonly onWrite: () => void;
-  /** Writers that share this merge their edits of finalizers. */
-  readonly finalizers?: Finalizers;
 }
 
 /** Writes on behalf of one controller. */
 export class StateWriter {
   readonly #state: State;
-  readonly #finalizers: Finalizers;
   readonly #name: string;
   readonly #onWrite: () => void;
 
-  constructor({ state, name, onWrite, finalizers = new Finalizers(state) }: WriterOptions) {
-    this.#finalizers = finalizers;
+  constructor({ state, name, onWrite }: WriterOptions) {
     this.#state = state;
     this.#name = name;
     this.#onWrite = onWrite;
@@ -86,21 +84,55 @@ export class StateWriter {
   }
 
   /** Adds the controller's finalizer. Throws `StaleRead` if the resource is no longer running. */
-  addFinalizer({ metadata }: RawResource): Promise<void> {
-    return this.#finalizers.edit(metadata, {
-      name: this.#name,
-      isAdded: true,
-      onWrite: this.#onWrite,
+  async addFinalizer(stored: RawResource): Promise<void> {
+    await this.#editFinalizers(stored, (current) => {
+      if (current === undefined || current.metadata.phase !== "running") {
+        throw new StaleRead(
+          `Cannot add a finalizer to "${stored.metadata.id}": it is being deleted`,
+        );
+      }
+      const { finalizers } = current.metadata;
+      // Unlike a spread, `concat` reserves no spare capacity in the stored array.
+      return finalizers.includes(this.#name) ? undefined : finalizers.concat(this.#name);
     });
   }
 
   /** Removes the controller's finalizer from a resource, if it is present. */
-  removeFinalizer({ metadata }: RawResource): Promise<void> {
-    return this.#finalizers.edit(metadata, {
-      name: this.#name,
-      isAdded: false,
-      onWrite: this.#onWrite,
+  async removeFinalizer(stored: RawResource): Promise<void> {
+    await this.#editFinalizers(stored, (current) => {
+      const finalizers = current?.metadata.finalizers ?? [];
+      return finalizers.includes(this.#name)
+        ? finalizers.filter((finalizer) => finalizer !== this.#name)
+        : undefined;
     });
+  }
+
+  async #editFinalizers(
+    stored: RawResource,
+    edit: (current: RawResource | undefined) => readonly string[] | undefined,
+  ): Promise<void> {
+    let current: RawResource | undefined = stored;
+    for (let attempt = 0; attempt < FINALIZER_ATTEMPTS; attempt++) {
+      const finalizers = edit(current);
+      if (finalizers === undefined || current === undefined) return;
+      const { metadata, protoSpec, yamlSpec }: RawResource = current;
+      const addsFinalizer = finalizers.length > metadata.finalizers.length;
+      try {
+        await this.#state.update(
+          { metadata: { ...metadata, finalizers }, protoSpec, yamlSpec },
+          { owner: metadata.owner, expectedPhase: metadata.phase, addsFinalizer },
+        );
+        this.#onWrite();
+        return;
+      } catch (error) {
+        const code = codeOf(error);
+        if (code !== "conflict" && code !== "phaseConflict" && code !== "notFound") throw error;
+      }
+      current = await findRaw(this.#state, metadata);
+    }
+    throw new StaleRead(
+      `Cannot edit the finalizers of "${stored.metadata.id}": other writers keep changing the resource`,
+    );
   }
 
   async #attempt(write: () => Promise<unknown>): Promise<void> {

@@ -36,10 +36,8 @@ export interface StatusTypes {
   readonly openLabel: string;
 }
 
-/** The interval at which changed waits are published. */
-const FLUSH_MS = 200;
-/** Normal progress is often over within a second, so it is held back for this many intervals. */
-const PROGRESS_FLUSHES = 4;
+/** Waits that end within this time are not shown. */
+const SETTLE_MS = 200;
 /** In a burst of waits, reconciles are slower, and publishing every wait would add to the load. */
 const BURST = { waits: 100, settleMs: 10_000 };
 
@@ -57,8 +55,7 @@ export class StatusPublisher {
   readonly #run: ReconcilerRun;
   readonly #waits: Outputs;
   readonly #writer: StateWriter;
-  /** The keys of changed waits, and how many flushes have held each back. */
-  #dirty = new Map<string, number>();
+  #dirty = new Set<string>();
   /** The keys of waits that may have been written. */
   readonly #shown = new Set<string>();
 
@@ -89,12 +86,8 @@ export class StatusPublisher {
 
   /** Called when the wait of an item starts, changes or ends. */
   onWaitChanged(key: string): void {
-    if (!this.#dirty.has(key)) this.#mark(key, 0);
-  }
-
-  #mark(key: string, flushes: number): void {
-    if (this.#dirty.size === 0) this.#shared.timers.after(FLUSH_MS, () => this.#flush());
-    this.#dirty.set(key, flushes);
+    if (this.#dirty.size === 0) this.#shared.timers.after(SETTLE_MS, () => this.#flush());
+    this.#dirty.add(key);
   }
 
   start(): void {
@@ -112,17 +105,14 @@ export class StatusPublisher {
 
   #flush(): void {
     const keys = this.#dirty;
-    this.#dirty = new Map();
+    this.#dirty = new Set();
     const { waits, clock } = this.#shared;
-    // Waits that are held back only as progress must not add up to a burst.
-    const due = keys.values().filter((flushes) => flushes === 0 || flushes > PROGRESS_FLUSHES);
-    const isBurst = due.toArray().length > BURST.waits;
-    for (const [key, flushes] of keys) {
+    const isBurst = keys.size > BURST.waits;
+    for (const key of keys) {
       const wait = waits.get(key);
       if (wait === undefined && !this.#shown.has(key)) continue;
       const ageMs = clock.nowMs() - (wait?.sinceMs ?? -Infinity);
-      if (isBurst && ageMs < BURST.settleMs) this.#mark(key, PROGRESS_FLUSHES + 1);
-      else if (isProgress(wait) && flushes < PROGRESS_FLUSHES) this.#mark(key, flushes + 1);
+      if (isBurst && ageMs < BURST.settleMs) this.onWaitChanged(key);
       else this.#run.add([key]);
     }
   }
@@ -163,10 +153,6 @@ export class StatusPublisher {
     const stored = await findRaw(this.#shared.state, ref);
     await this.#writer.write(type, name, controllerResource(controller), stored);
   }
-}
-
-function isProgress(wait: ItemWait | undefined): boolean {
-  return wait?.severity === "progress" && wait.attempts === 0;
 }
 
 function waitResource(wait: ItemWait, types: StatusTypes): Desired<StatusTypes["waits"]> {
