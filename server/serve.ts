@@ -252,8 +252,9 @@ async function startState(
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
   inBackground(context, keepClockCheckpoint(context, state, isWritable));
-  // Frees the watch histories after a burst, down to 30,000 events of about a kilobyte each.
-  const ageing = periodic("state.WatchHistories", 5 * 60_000, () => state.ageHistories(30_000));
+  // Limits the watch histories to 30,000 events of about a kilobyte each. V8 shrinks its heap once,
+  // about half a minute after a burst, so memory that is freed later would stay resident.
+  const ageing = periodic("state.WatchHistories", 15_000, () => state.ageHistories(30_000));
   startReconcilers(context, state, ageing);
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
   return { state, backend, early };

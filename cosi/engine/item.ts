@@ -114,6 +114,7 @@ export class Item {
   async #check(id: string, outcome: Outcome, signal: AbortSignal): Promise<boolean> {
     const { controller: { name, primary }, state, outputs, onWrongSkip } = this.#options;
     if (outcome.isReleased && await findRaw(state, refOf(primary, id)) === undefined) {
+      this.#outcomes.delete(id);
       return (await outputs.of(id)).size === 0;
     }
     if (!await isCurrent(outcome.reads, state)) return false;

@@ -32,7 +32,8 @@ Deno.test("ageHistories() drops old events only in a large state, and no watch m
   strictEqual(await keptAfterAgeing(0), 300);
   strictEqual(await keptAfterAgeing(300), 300);
   await createUpTo(500);
-  strictEqual(await keptAfterAgeing(300), 200);
+  strictEqual(await keptAfterAgeing(100), 200);
+  strictEqual(await keptAfterAgeing(150), 150);
   strictEqual(await keptAfterAgeing(0), 128);
   const events = drain(slow);
   strictEqual(events.length, 500);

@@ -129,10 +129,12 @@ export class EventHistory {
     ) this.#dropOldest(listener);
   }
 
-  /** If `drops` is set, drops the events from before the previous call. Always records the head. */
-  age(listener: DropListener, drops: boolean): void {
+  /** Drops the events up to a revision, unless they were added since the previous call. */
+  age(listener: DropListener, revision: number): void {
     const end = Math.min(this.#agedHead, this.#head - EVENTS_KEPT_ALWAYS);
-    while (drops && this.#first < end) this.#dropOldest(listener);
+    while (this.#first < end && (this.at(this.#first)?.revision ?? 0) <= revision) {
+      this.#dropOldest(listener);
+    }
     this.#agedHead = this.#head;
   }
 

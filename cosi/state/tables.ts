@@ -70,11 +70,15 @@ export class Tables {
     for (const byType of this.#byNamespace.values()) yield* byType.values();
   }
 
-  /** If all histories together exceed `most` events, drops the events older than the last call. */
+  /**
+   * If all histories together exceed `most` events, drops those that are older than both the last
+   * call and the last `most` changes of the state.
+   */
   ageHistories(most: number): void {
     const tables = [...this.all()];
     const count = tables.reduce((sum, { history }) => sum + history.head - history.first, 0);
-    for (const table of tables) table.history.age(table, count > most);
+    const newest = tables.reduce((max, { history }) => Math.max(max, history.lastRevision), 0);
+    for (const table of tables) table.history.age(table, count > most ? newest - most : 0);
   }
 
   /** The number of resources by namespace. */
