@@ -10,7 +10,6 @@
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
 import type { Awaitable } from "../../base/awaitable.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
@@ -18,16 +17,15 @@ import type { Desired, Plan, PlanMany, Wait, Write, WriteMany } from "../plan.ts
 import type { Reader } from "../reader.ts";
 import { readInputs } from "../inputs.ts";
 import { EngineReason } from "../reasons.ts";
-import { type Ref, refOf, type Resource, type ResourceType } from "../resource.ts";
+import type { Ref, Resource, ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
 import { decoded, findRaw } from "../typed.ts";
 import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
-import { ExpiringMap, type GenerationLimits } from "./expiring_map.ts";
 import { BrokenInvariant } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
-import { isCurrent, ReadRecorder, type ReadSet } from "./read_set.ts";
+import type { ReadRecorder, ReadSet } from "./read_set.ts";
 import type { ReaderFactory } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
@@ -44,7 +42,7 @@ export interface ItemResult {
   readonly retryAfterMs?: number;
 }
 
-/** The dependencies of an {@linkcode Item}. */
+/** The dependencies of a {@linkcode Run}. */
 export interface ItemOptions {
   readonly controller: DerivingController;
   readonly state: State;
@@ -67,7 +65,7 @@ const DONE: ItemResult = {};
 const NONE: ReadonlySet<string> = new Set();
 
 /** What a reconcile has read, and what it left in the state. */
-interface Outcome {
+export interface Outcome {
   readonly reads: ReadSet;
   /** The number of outputs; absent if the plan left them alone. */
   readonly outputs: number | undefined;
@@ -79,69 +77,8 @@ interface Outcome {
   readonly plan: AnyPlan | undefined;
 }
 
-/** Changes come in bursts, so only recent outcomes are worth their memory. */
-const OUTCOMES_KEPT: GenerationLimits = { ms: 60_000, entries: 1_024 };
-
-/** Reconciles the items of one controller. */
-export class Item {
-  readonly #options: ItemOptions;
-  readonly #outcomes: ExpiringMap<Outcome>;
-
-  constructor(options: ItemOptions) {
-    this.#options = options;
-    this.#outcomes = new ExpiringMap(options.timers, OUTCOMES_KEPT);
-  }
-
-  /** Moves one item toward its desired state. */
-  async reconcile(id: string, signal: AbortSignal, isResync: boolean): Promise<ItemResult> {
-    const isTracked = this.#options.controller.skipsUnchanged && !isResync;
-    this.#outcomes.delete(id);
-    const run = new Run(this.#options, id, signal, isTracked ? new ReadRecorder() : undefined);
-    const result = await run.reconcile().finally(() => run.close());
-    // A plan that asks for a retry depends on the time or on an external system.
-    const outcome = result.retryAfterMs === undefined ? run.outcome() : undefined;
-    if (outcome !== undefined) this.#outcomes.set(id, outcome);
-    return result;
-  }
-
-  /** Whether a reconcile would repeat the last one, and so change nothing. */
-  isUnchanged(id: string, signal: AbortSignal): Awaitable<boolean> {
-    const outcome = this.#outcomes.get(id);
-    // After an error the reconcile runs, and reports the error if it persists.
-    return outcome !== undefined && this.#check(id, outcome, signal).catch(() => false);
-  }
-
-  async #check(id: string, outcome: Outcome, signal: AbortSignal): Promise<boolean> {
-    const { controller: { name, primary }, state, outputs, onWrongSkip } = this.#options;
-    if (outcome.isReleased && await findRaw(state, refOf(primary, id)) === undefined) {
-      this.#outcomes.delete(id);
-      return (await outputs.of(id)).size === 0;
-    }
-    if (!await isCurrent(outcome.reads, state)) return false;
-    for (const ref of outcome.held) {
-      const raw = await findRaw(state, ref);
-      if (!raw?.metadata.finalizers.includes(name)) return false;
-    }
-    if (outcome.outputs !== undefined) {
-      const stored = await outputs.of(id);
-      if (stored.size !== outcome.outputs) return false;
-      if (stored.values().some(({ metadata }) => metadata.phase !== "running")) return false;
-    }
-    if (outcome.plan === undefined) return true;
-    const run = new Run(this.#options, id, signal);
-    const plan = await run.dryRun().finally(() => run.close());
-    if (isDeepStrictEqual(plan, outcome.plan)) return true;
-    if (await isCurrent(outcome.reads, state)) {
-      const message = `Controller "${name}" has a new plan for "${id}" without a changed input: ` +
-        "return retryAfterMs, or set skipsUnchanged to false";
-      onWrongSkip?.(new BrokenInvariant(message));
-    }
-    return false;
-  }
-}
-
 /** One reconcile of one item. */
-class Run {
+export class Run {
   readonly #options: ItemOptions;
   readonly #id: string;
   readonly #deadline: Deadline;
