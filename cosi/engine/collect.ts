@@ -107,6 +107,7 @@ async function observe(
   for (let attempt = 1; !signal.aborted; attempt++) {
     try {
       observations.begin();
+      let steps = 0;
       for await (const observation of controller.observe({ signal })) {
         if (signal.aborted) return;
         for (const id of observations.take(observation)) wake(id);
@@ -114,7 +115,8 @@ async function observe(
           for (const id of await ownIds(options)) if (!observations.values.has(id)) wake(id);
         }
         attempt = 1;
-        const pause = slicer.pause();
+        // A pause waits behind all controllers, so one for each observation would fall behind.
+        const pause = slicer.step(steps++);
         if (pause !== undefined) await pause;
       }
       logger.debug("collector's observation stream ended; reopening it", {

@@ -125,3 +125,11 @@ Deno.test("stale outputs from before a restart are deleted once the listing is c
   await harness.eventuallyGone(Target, "a");
   await harness.eventually(Target, "b");
 });
+
+Deno.test("a busy engine takes a burst of observations at once", async () => {
+  const adapter = fakeAdapter();
+  adapter.tell(...Array.from({ length: 50 }, (_, at) => seen("a", `${at + 1}`)));
+  await using harness = startHarness(collector(adapter), { sliceMs: 0 });
+  const last = await harness.eventually(Target, "a", ({ spec }) => strictEqual(spec.linkId, "50"));
+  strictEqual(last.metadata.version, 1);
+});
