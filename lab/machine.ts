@@ -8,7 +8,7 @@
  * @module
  */
 
-import { codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../base/errors.ts";
 import { serveApid } from "./api/apid.ts";
 import { type Boot, type BootEnd, createBoot, endBoot, type MachineStage } from "./boot/boot.ts";
 import { type ApiHang, clusterIdOf, type ServiceState } from "./boot/boot.ts";
@@ -18,7 +18,7 @@ import type { Hardware } from "./hardware.ts";
 import { effectiveUuid } from "./resources/inventory.ts";
 import { bootstrapEtcd } from "./etcd/member.ts";
 import { directNetwork } from "./network/direct.ts";
-import { keepJoined } from "./network/join.ts";
+import { dialFrom, keepJoined } from "./network/join.ts";
 import type { MachineCore, Quirks } from "./machine_core.ts";
 import { createCore, type MachineOptions } from "./machine_options.ts";
 import { publishHostname } from "./network/network.ts";
@@ -26,6 +26,8 @@ import { selectBootDevice } from "./boot/network_boot.ts";
 import { requestReboot } from "./boot/power.ts";
 import { runSequences } from "./boot/sequences.ts";
 import { setService, unmetConditions } from "./boot/status.ts";
+import type { HostPort } from "../lang/host_port.ts";
+import type { ByteStream } from "../rpc/stream/stream.ts";
 
 /** The observable status of a machine. */
 export interface MachineView {
@@ -90,6 +92,8 @@ export interface EmulatedMachine {
   /** Replaces the disk with an empty one. The machine must be powered off. */
   wipeDisk(): void;
   setLatency(ms: number): void;
+  /** Opens a connection as a process on the machine does. */
+  dial(target: HostPort, signal: AbortSignal): Promise<ByteStream>;
   close(): Promise<void>;
 }
 
@@ -228,6 +232,13 @@ class Machine implements EmulatedMachine {
   wipeDisk(): void {
     if (this.#boot !== undefined) throw new TypeError("the disk of a running machine is in use");
     this.#core.disk = emptyDisk();
+  }
+
+  async dial(target: HostPort, signal: AbortSignal): Promise<ByteStream> {
+    if (this.#boot === undefined) {
+      throw new CodedError("unavailable", "Cannot dial: the machine is off");
+    }
+    return await dialFrom(this.#boot, target, signal);
   }
 
   setLatency(ms: number): void {

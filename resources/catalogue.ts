@@ -70,6 +70,7 @@ import { ClusterMachineIdentity } from "./cluster/cluster_machine_identity.ts";
 import { ClusterMachineStatus } from "./cluster/cluster_machine_status.ts";
 import { ClusterSecret } from "./cluster/cluster_secret.ts";
 import { ClusterStatus } from "./cluster/cluster_status.ts";
+import { ClusterMove } from "./cluster/cluster_move.ts";
 import { ClusterImportStatus } from "./cluster/cluster_import_status.ts";
 import { ImportedClusterSecret } from "./cluster/imported_cluster_secret.ts";
 import { ClusterTaint } from "./cluster/cluster_taint.ts";
@@ -226,6 +227,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterStatus,
   ClusterTaint,
   ClusterImportStatus,
+  ClusterMove,
   ImportedClusterSecret,
   ClusterUUID,
   ControlPlaneStatus,

@@ -51,6 +51,7 @@ import { riskAcknowledgementRules } from "./risk/risk_rules.ts";
 import { rotationRules } from "./rotation/rotation_rules.ts";
 import { stagedUpgradeRules } from "./staged_upgrades/staged_upgrade_rules.ts";
 import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
+import { checkNotMoving } from "./cluster/move_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
@@ -108,6 +109,7 @@ export function checkChange(
 ): void {
   const { form = [], meaning = [] } = RULEBOOK.get(type) ?? {};
   const fieldPolicies = typeof access === "object" ? [access.validate] : [];
+  applyRules(change, [checkNotMoving], context);
   applyRules(change, [...fieldPolicies, checkNames, ...form], context);
   applyRules(change, meaning, context);
 }

@@ -23,6 +23,7 @@ const SERVICES: Readonly<
   "batuta.BundleService": "Reader",
   "batuta.ChangeSetService": "None",
   "batuta.ClusterExportService": "Admin",
+  "batuta.ClusterMoveService": "Admin",
   "batuta.GitSourceService": "Admin",
   "batuta.HistoryService": "None",
   "cosi.resource.State": "None",

@@ -100,6 +100,19 @@ export async function connectToContext(name: string, caFile?: string): Promise<C
   return await connectTo(server, ca, key && await openLogin(server, key));
 }
 
+/** Runs `work` on a connection from {@linkcode connectToContext}. */
+export async function withContextState<T>(
+  name: string,
+  work: (state: State, channel: Channel) => Promise<T>,
+): Promise<T> {
+  const channel = await connectToContext(name);
+  try {
+    return await work(createRemoteState(channel), channel);
+  } finally {
+    channel.close();
+  }
+}
+
 /** Whether `--context` names a login, which as an option comes before the environment. */
 function usesOwnLogin({ context }: ConnectOptions): boolean {
   return context !== undefined && getContext(context).key !== undefined;

@@ -31,6 +31,7 @@ import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
+import { ClusterMove } from "../../resources/cluster/cluster_move.ts";
 
 const INPUTS = {
   offered: named(OfferedTalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),
@@ -38,6 +39,8 @@ const INPUTS = {
   /** Written before the controllers start. */
   features: quiet(first(every(FeaturesConfig))),
   site: quiet(first(every(Site))),
+  /** Written before the Cluster. */
+  move: quiet(one(ClusterMove)),
   machinesLeft: MACHINES_LEFT,
 };
 
@@ -61,10 +64,15 @@ export function clusterConfigVersionController(): Controller {
 /** Derives the version contract once, and keeps the stored contract until a user asks for another. */
 export function planClusterConfigVersion(
   cluster: Resource<typeof Cluster>,
-  { offered, current, features, site, machinesLeft }: ConfigVersionFacts,
+  { offered, current, features, site, move, machinesLeft }: ConfigVersionFacts,
 ): Plan<typeof ClusterConfigVersion> {
   const release = planRelease(cluster, machinesLeft);
   if (release !== undefined) return release;
+  if (move?.spec.pinned !== undefined) {
+    const { contract, initialContract, allowsEmbeddedDiscovery, annotations } = move.spec.pinned;
+    const spec = { version: contract, initialVersion: initialContract, allowsEmbeddedDiscovery };
+    return { kind: "write", annotations, spec };
+  }
   const sources = decideSources(cluster, current, features);
   const annotations = {
     ...sources && { [ANNOTATION_IMAGE_SOURCES]: formatSources(sources) },

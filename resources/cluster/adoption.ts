@@ -46,3 +46,8 @@ export function isDetaching(cluster: Annotated): boolean {
   return isImporting(cluster) ||
     Object.hasOwn(cluster?.annotations ?? {}, ANNOTATION_CLUSTER_DETACH);
 }
+
+/** The name of the join token with which the machines of an adopted or moved cluster join. */
+export function adoptionTokenName(cluster: string): string {
+  return `adopt-${cluster}`;
+}

@@ -23,6 +23,9 @@ export const SITE_ID = "current";
 /** The revision of a cluster that uses no site settings. */
 export const NO_REVISION = "none";
 
+/** The start of the ID of a revision that a cluster has brought from another server. */
+export const MOVED_REVISION_PREFIX = "moved-";
+
 /** The current site revision and the network boot address; one resource. */
 export const Site = defineResource({
   type: "Sites.batuta.altlinux.org",

@@ -11,7 +11,13 @@ import { create, equals } from "@bufbuild/protobuf";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import { type SiteRevisionSpec, SiteRevisionSpecSchema } from "../../proto/gen/batuta/site_pb.ts";
-import { Site, SITE_ID, SiteRevision, SiteSecret } from "../../resources/site/site.ts";
+import {
+  MOVED_REVISION_PREFIX,
+  Site,
+  SITE_ID,
+  SiteRevision,
+  SiteSecret,
+} from "../../resources/site/site.ts";
 import { readCaBundle } from "../config/ca_bundle.ts";
 import { netbootScriptUrl } from "../config/netboot_section.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -20,7 +26,10 @@ import { registryMirrorUrls } from "../config/registry_section.ts";
 /** Writes the Site, and a revision if the settings differ from the latest one. */
 export async function seedSite(state: StateCore, config: Config): Promise<void> {
   // Revisions are never deleted, so their count is the latest number.
-  let number = state.snapshot(SiteRevision).length;
+  let number =
+    state.snapshot(SiteRevision).filter(({ metadata }) =>
+      !metadata.id.startsWith(MOVED_REVISION_PREFIX)
+    ).length;
   const latest = peekResource(state, SiteRevision, String(number))?.spec ??
     create(SiteRevisionSpecSchema);
   const next = String(number + 1);

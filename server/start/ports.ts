@@ -61,6 +61,7 @@ import { createNotificationService } from "../services/notifications/service.ts"
 import { createStagedUpgradeService } from "../services/staged_upgrades/service.ts";
 import { createWorkloadService } from "../services/workloads/service.ts";
 import { scanOf } from "./notifications.ts";
+import { createMoveService } from "../services/move/service.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -187,6 +188,7 @@ export async function serveApi(
         sessions,
         planes,
       ),
+      createMoveService({ ...checks, config, talos: machines }),
       createChangeSetService(changeSets),
       createSecretService({ ...common, changeSets, book }),
       ...standaloneServices(context, apiPort, state),

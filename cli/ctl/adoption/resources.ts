@@ -17,7 +17,7 @@ import {
   selectionOf,
 } from "../../../cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import { isImporting } from "../../../resources/cluster/adoption.ts";
+import { adoptionTokenName, isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -223,14 +223,10 @@ export async function writeResources(
   for (const { type, id, content } of parts) await putResource(state, type, { id, ...content });
 }
 
-function tokenNameOf(cluster: string): string {
-  return `adopt-${cluster}`;
-}
-
 /** The join token of an adoption, if it has one yet. */
 export async function findJoinToken(state: State, cluster: string) {
   const tokens = await findResources(state, JoinToken);
-  return tokens.find(({ spec }) => spec.name === tokenNameOf(cluster));
+  return tokens.find(({ spec }) => spec.name === adoptionTokenName(cluster));
 }
 
 /** Creates or updates the join token that admits only the machines of the cluster. */
@@ -241,7 +237,7 @@ export async function writeJoinToken(state: State, { name, machines }: Adoption)
     throw new CodedError(
       "failedPrecondition",
       `The join token "${
-        tokenNameOf(name)
+        adoptionTokenName(name)
       }" ${problem}; delete it with "batuta ctl jointoken delete"`,
     );
   }
@@ -249,7 +245,7 @@ export async function writeJoinToken(state: State, { name, machines }: Adoption)
   const annotations = { [ANNOTATION_FOR_MACHINES]: machines.map(({ id }) => id).join(",") };
   await withSecretRedacted(
     id,
-    putResource(state, JoinToken, { id, spec: { name: tokenNameOf(name) }, annotations }),
+    putResource(state, JoinToken, { id, spec: { name: adoptionTokenName(name) }, annotations }),
   );
   return id;
 }

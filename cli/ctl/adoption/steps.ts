@@ -46,7 +46,11 @@ function groupsOf(adoption: Adoption): Node[][] {
   return usesBalancer(adoption) ? [...controlPlanes, ...workers] : [...workers, ...controlPlanes];
 }
 
-async function checkBalancer(server: AdoptingServer, { name, endpoint }: Adoption): Promise<void> {
+/** Checks that the server's load balancer serves the endpoint that the cluster had elsewhere. */
+export async function checkBalancer(
+  server: AdoptingServer,
+  { name, endpoint }: Pick<Adoption, "name" | "endpoint">,
+): Promise<void> {
   await waitUntil(server, async (state) => {
     const balancer = await findResource(state, LoadBalancerConfig, name);
     if (balancer === undefined) return "the cluster has no load balancer yet";

@@ -15,14 +15,19 @@ import { type AdoptingServer, waitUntil } from "./server.ts";
 /** After a repeated command has corrected a patch, the status is outdated for a moment. */
 const CHANGES_LAST_MS = 10_000;
 
-/** Checks that an unlock changes nothing, and that every Kubernetes Node has a machine. */
-export async function verifyOnServer(server: AdoptingServer, adoption: Adoption): Promise<void> {
-  const { name, machines } = adoption;
-  const refusal = (problem: string, remedy: string) =>
-    new CodedError(
-      "failedPrecondition",
-      oneLine(`Cluster "${name}" stays locked: ${problem}; ${remedy}`),
-    );
+function refusal(name: string, problem: string, remedy: string): CodedError {
+  return new CodedError(
+    "failedPrecondition",
+    oneLine(`Cluster "${name}" stays locked: ${problem}; ${remedy}`),
+  );
+}
+
+/** Waits until the server has compared every machine, and throws if an unlock would change one. */
+export async function verifyImport(
+  server: AdoptingServer,
+  { name, machines }: { name: string; machines: readonly { id: string; name: string }[] },
+  remedy: string,
+): Promise<void> {
   let changedSinceMs: number | undefined;
   await waitUntil(server, async (state) => {
     const status = (await findResource(state, ClusterImportStatus, name))?.spec;
@@ -33,9 +38,15 @@ export async function verifyOnServer(server: AdoptingServer, adoption: Adoption)
       return status?.blockers[0] ??
         (changes || unchecked && `the server has not checked ${unchecked.name} yet`);
     }
-    const accept = sh`batuta ctl cluster unlock ${name} --accept-changes`;
-    throw refusal(changes, `check the config patches, or run "${accept}"`);
+    throw refusal(name, changes, remedy);
   });
+}
+
+/** Checks that an unlock changes nothing, and that every Kubernetes Node has a machine. */
+export async function verifyOnServer(server: AdoptingServer, adoption: Adoption): Promise<void> {
+  const { name, machines } = adoption;
+  const accept = sh`batuta ctl cluster unlock ${name} --accept-changes`;
+  await verifyImport(server, adoption, `check the config patches, or run "${accept}"`);
   // Without cluster discovery, only Kubernetes knows all workers.
   await waitUntil(server, async (state) => {
     const own = (await findResource(state, ClusterKubernetesNodes, name))?.spec.nodes ?? [];
@@ -47,6 +58,7 @@ export async function verifyOnServer(server: AdoptingServer, adoption: Adoption)
     if (others.length === 0) return undefined;
     const unlock = sh`batuta ctl cluster unlock ${name}`;
     throw refusal(
+      name,
       `it has further Kubernetes Nodes: ${others.join(", ")}`,
       `add them to --nodes, or run "${unlock}" to leave them unmanaged`,
     );

@@ -2,7 +2,7 @@
 
 /** Declares the commands that make a cluster independent of the server. @module */
 
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import {
   acceptRiskOption,
@@ -50,7 +50,26 @@ function exportCommand(): CommandUnknownOpts {
     );
 }
 
-/** The commands `endpoint` and `export`. */
+function moveCommand(): CommandUnknownOpts {
+  return serverCommand("move", "move a running cluster to another server; repeat it to resume")
+    .argument("<cluster>", "cluster name")
+    .option("--to <context>", "saved context of the target server")
+    .option("--dry-run", "show whether both servers allow the move; change nothing")
+    .addOption(new Option("--abort", "undo an unfinished move").conflicts("dryRun"))
+    .addOption(
+      new Option(
+        "--abandon",
+        "forget an unfinished move on one server, and leave the cluster locked",
+      ).conflicts(["to", "dryRun", "abort"]),
+    )
+    .addOption(yesOption())
+    .addOption(timeoutOption("30m"))
+    .action(async (cluster, options) =>
+      (await import("../move/move.ts")).runClusterMove(cluster, options)
+    );
+}
+
+/** The commands `endpoint`, `export` and `move`. */
 export function handoverCommands(): CommandUnknownOpts[] {
-  return [endpointCommand(), exportCommand()];
+  return [endpointCommand(), exportCommand(), moveCommand()];
 }

@@ -38,7 +38,12 @@ export interface ExportOptions {
 
 const UPSTREAM_DISCOVERY = "https://discovery.talos.dev/";
 
-function admit({ state, authorizer, config }: ExportOptions, call: Caller, name: string) {
+/** Returns the cluster, if the caller may have its keys. */
+export function admitExport(
+  { state, authorizer, config }: ExportOptions,
+  call: Caller,
+  name: string,
+) {
   authorizer.require(authorizer.principalOf(call), "Admin", name);
   refuseBearer(authorizer.principalOf(call), "export a cluster's keys");
   const what = `Cannot export cluster "${name}"`;
@@ -104,11 +109,11 @@ export function createExportService(options: ExportOptions): Service {
   const { state, authorizer } = options;
   return implementService(ClusterExportService, {
     checkDetach({ cluster: name }, call) {
-      const cluster = admit(options, call, name);
+      const cluster = admitExport(options, call, name);
       return reportDetach(state, cluster, settingsOf(options, cluster));
     },
     async *export({ cluster: name, detach }, call) {
-      const cluster = admit(options, call, name);
+      const cluster = admitExport(options, call, name);
       const settings = detach ? settingsOf(options, cluster) : undefined;
       const { blockers = [] } = settings ? await reportDetach(state, cluster, settings) : {};
       if (blockers.length > 0) {

@@ -11,6 +11,8 @@
 
 import { joinDocuments } from "../../../lang/yaml/write.ts";
 import { parseDocuments } from "../documents.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { writeYaml } from "../../../lang/yaml/write.ts";
 
 const MARKER = "# batuta-adopt replaced: ";
 const MARKER_LINE = /^# batuta-adopt replaced: ([A-Za-z0-9+/=]+)$/m;
@@ -59,4 +61,29 @@ export function withJoinDocuments(config: string, join: string): string {
   const stored = new TextEncoder().encode(JSON.stringify(replaced)).toBase64();
   // They come first, because a line break after the last document could change its last value.
   return joinDocuments([`${MARKER}${stored}\n${join}`, ...others]);
+}
+
+/** In a generated configuration, only SideroLinkConfig has this key without indentation. */
+const JOIN_URL_LINE = /^apiUrl: ["']?([^\s"']+)["']?$/m;
+
+/** The join URL in a generated configuration. */
+export function joinUrlIn(config: string): string | undefined {
+  return JOIN_URL_LINE.exec(config)?.[1];
+}
+
+/** Replaces the join URL of a generated configuration, and keeps all other text. */
+export function withJoinUrl(config: string, apiUrl: string): string {
+  if (!/^(?:grpc|https):\/\/[^\s"']+$/.test(apiUrl)) {
+    throw new CodedError(
+      "invalidArgument",
+      "Cannot change the join URL: the new one must be a grpc:// or https:// URL",
+    );
+  }
+  if (joinUrlIn(config) === undefined) {
+    throw new CodedError(
+      "invalidArgument",
+      "Cannot change the join URL: the machine's configuration has no SideroLinkConfig",
+    );
+  }
+  return config.replace(JOIN_URL_LINE, () => writeYaml({ apiUrl }).trimEnd());
 }

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The resources that define a cluster, which no client may change while the cluster moves. @module */
+
+import type { DescMessage } from "@bufbuild/protobuf";
+import { sh } from "../../base/shell.ts";
+import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import { ConfigPatch } from "../config/config_patch.ts";
+import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
+import { KubernetesManifestGroup } from "../kubernetes/kubernetes_manifest_group.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../labels.ts";
+import { GRPCTunnelConfig } from "../link/grpc_tunnel_config.ts";
+import { MachineInstallDiskConfig } from "../machine/machine_install_disk_config.ts";
+import { MachineLabel } from "../machine/machine_label.ts";
+import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
+import { DisruptionRequest } from "../maintenance/disruption.ts";
+import { RiskAcknowledgement } from "../risk/risk.ts";
+import type { Rule } from "../rules.ts";
+import { ClusterSite } from "../site/site.ts";
+import { ExtensionsConfiguration } from "../talos/extensions_configuration.ts";
+import { KernelArgs } from "../talos/kernel_args.ts";
+import { Cluster } from "./cluster.ts";
+import { ClusterMove } from "./cluster_move.ts";
+import { ClusterTemplateRecord } from "./cluster_template_record.ts";
+import { MachineSet } from "./machine_set.ts";
+import { MachineSetNode } from "./machine_set_node.ts";
+import { NodeForceDestroyRequest } from "./node_force_destroy_request.ts";
+
+/** The types of a cluster's definition, by what links a resource to the cluster. */
+export const DEFINITION: Readonly<Record<"id" | "label" | "machine", readonly ResourceType[]>> = {
+  id: [Cluster, ClusterMaintenance, ClusterTemplateRecord],
+  label: [
+    MachineSet,
+    ConfigPatch,
+    ExtensionsConfiguration,
+    KubernetesHealthCheck,
+    KubernetesManifestGroup,
+    RiskAcknowledgement,
+    MachineSetNode,
+  ],
+  machine: [MachineLabel, KernelArgs, MachineInstallDiskConfig, GRPCTunnelConfig],
+};
+
+function ownersOf(
+  { type, id, labels }: Metadata,
+): { cluster?: string | undefined; machine?: string | undefined } {
+  const isOneOf = (...types: ResourceType[]) => types.some((each) => each.type === type);
+  if (isOneOf(...DEFINITION.id, ClusterSite)) return { cluster: id };
+  if (isOneOf(...DEFINITION.machine, DisruptionRequest, NodeForceDestroyRequest)) {
+    return { machine: id };
+  }
+  return isOneOf(...DEFINITION.label)
+    ? { cluster: labels[LABEL_CLUSTER], machine: labels[LABEL_MACHINE] }
+    : {};
+}
+
+/** A change would be lost on the other server, and after an unlock both servers would act. */
+export const checkNotMoving: Rule<DescMessage> = ({ metadata, stored }, refuse, { find }) => {
+  const names = [metadata, stored?.metadata ?? metadata].map(ownersOf).flatMap((
+    { cluster, machine },
+  ) => [cluster, machine && find(MachineSetNode, machine)?.metadata.labels[LABEL_CLUSTER]]);
+  const name = names.find((each) => each && find(ClusterMove, each));
+  if (name === undefined) return;
+  const command = sh`batuta ctl cluster move ${name} --to CONTEXT`;
+  refuse(
+    `cluster "${name}"`,
+    `is moving between servers; repeat "${command}" to finish the move, or add --abort`,
+  );
+};

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds why a cluster cannot leave this server without an outage, and what stays behind. @module */
+
+import { sh } from "../../../base/shell.ts";
+import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backup_encryption.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
+import { ANNOTATION_CLUSTER_LOCKED, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { joinUrlIn } from "../../../talos/config/adoption/join_documents.ts";
+import { detachConfig, isTunnelUrl } from "../../../talos/config/detach.ts";
+import {
+  blocker,
+  type Finding,
+  note,
+  type Report,
+  reportHandover,
+} from "../export/handover_report.ts";
+import { configOfMachine } from "../export/machines.ts";
+import { endpointOf, resourcesOf, siteOf } from "./contents.ts";
+
+function* findInCluster(
+  state: StateView,
+  { metadata: { id, annotations }, spec }: Resource<typeof Cluster>,
+): Generator<Finding> {
+  const labels = { [LABEL_CLUSTER]: id };
+  if (ANNOTATION_CLUSTER_LOCKED in annotations) {
+    yield blocker(`the cluster is locked: run "${sh`batuta ctl cluster unlock ${id}`}"`);
+  }
+  if (
+    !peekResource(state, ClusterStatus, id)?.spec.ready || peekResource(state, RestoreCheck, id)
+  ) {
+    yield blocker(`the cluster is not ready: see "${sh`batuta ctl explain cluster ${id}`}"`);
+  }
+  const nodes = listResources(state, MachineSetNode, labels);
+  const controlPlanes = nodes.filter(({ metadata }) => isControlPlane(metadata));
+  if (isTunnelUrl(endpointOf(state, id)) && controlPlanes.length === 1 && nodes.length > 1) {
+    yield blocker(
+      "the workers reach the only control plane through the server's load balancer, and would lose it " +
+        `during the move: run "${sh`batuta ctl cluster endpoint ${id}`} https://CONTROL_PLANE:6443"`,
+    );
+  }
+  for (const { metadata } of resourcesOf(state, id).slice(1)) {
+    const manager = metadata.type === MachineClass.type ? "" : managerOf(metadata) ?? "";
+    if (metadata.phase !== "running") {
+      yield blocker(`${metadata.type} "${metadata.id}" is being deleted: wait until it is gone`);
+    } else if (isSourceManager(manager) && manager !== managerOf({ annotations })) {
+      yield blocker(
+        `${manager} manages ${metadata.type} "${metadata.id}": remove the source first`,
+      );
+    }
+  }
+  for (const set of listResources(state, MachineSet, labels)) {
+    if (allocationOf(set) === undefined || sizeOf(set) !== Infinity) continue;
+    yield note(
+      `machine set ${set.metadata.id} will take all free machines of its class on the target`,
+    );
+  }
+  if (siteOf(state, id)?.builtIn.length) {
+    yield note(
+      `the machines use this server's mirror or time server until you run "${sh`batuta ctl site apply ${id}`}" on the target`,
+    );
+  }
+  if (spec.features?.enableWorkloadProxy) yield note("exposed services get URLs of the target");
+  if (peekResource(state, EtcdBackupEncryption, id)) {
+    yield note("existing etcd backups stay with this server: take a new one on the target");
+  }
+  yield note(
+    "a machine that is reset does not join the target before its next Talos upgrade, or " +
+      `"${sh`batuta ctl address update-images ${id}`}" on the target`,
+  );
+}
+
+function* findInMachine(state: StateView, id: string): Generator<Finding> {
+  if (!peekResource(state, Machine, id)?.spec.connected) {
+    yield blocker("the machine is not connected: bring it back, or remove it from the cluster");
+  }
+  if (peekResource(state, DisruptionRequest, id)) {
+    yield blocker(
+      'a drain or a reboot is requested: wait for it, or run "batuta ctl machine uncordon"',
+    );
+  }
+  const config = configOfMachine(state, id);
+  if (config.includes(KMS_ENDPOINT)) {
+    yield blocker(
+      "this server's KMS has sealed a disk key, which no other server can unseal: move the workloads to a new cluster",
+    );
+  }
+  const own = joinUrlIn(peekResource(state, MachineJoinConfig, id)?.spec.config?.config ?? "");
+  if (own === undefined || joinUrlIn(config) !== own) {
+    yield blocker(
+      "the configuration lacks the server's join URL: remove the patch that changes SideroLinkConfig",
+    );
+  }
+  const { removed, usesKubeSpan } = detachConfig(config, {
+    builtIn: [],
+    publicDiscovery: undefined,
+  });
+  if (usesKubeSpan && removed.get("discovery")?.hasOther === false) {
+    yield blocker(
+      "KubeSpan would lose peers while two servers' discovery services share the nodes: patch in another discovery service",
+    );
+  }
+}
+
+/** Checks a cluster whose move has not begun. */
+export function reportSending(
+  state: StateView,
+  cluster: Resource<typeof Cluster>,
+): Promise<Report> {
+  return reportHandover(
+    state,
+    cluster,
+    findInCluster(state, cluster),
+    (id) => findInMachine(state, id),
+  );
+}

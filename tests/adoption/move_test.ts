@@ -1,0 +1,287 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+/** Moves a cluster whose machines are reachable only through the tunnels, and moves it back. @module */
+
+import assert from "node:assert/strict";
+import { formatError } from "../../base/errors.ts";
+import { writeSecrets } from "../../cli/ctl/adoption/secrets.ts";
+import { withState } from "../../cli/ctl/connect.ts";
+import { moveCluster, type MoveOptions } from "../../cli/ctl/move/move.ts";
+import {
+  createResource,
+  findResource,
+  findResources,
+  removeResource,
+  replaceResource,
+} from "../../cosi/typed.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
+import { paceAt } from "../../lab/machine_core.ts";
+import { createWorld } from "../../lab/world.ts";
+import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMove } from "../../resources/cluster/cluster_move.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import {
+  CLUSTER,
+  createCluster,
+  DEADLINE_MS,
+  startTestMachine,
+  untilInventoried,
+} from "../support/emulated_cluster.ts";
+import {
+  freeUdpPort,
+  type ServerProcess,
+  startServerProcess,
+  within,
+} from "../support/server_process.ts";
+import { startProbe } from "./move_probe.ts";
+
+const DISRUPTIVE =
+  /^(?:Bootstrap|Reset|Reboot|Shutdown|Etcd(?:Leave|Remove|Forfeit|Recover))|Upgrade|Install/;
+
+function connectionOf({ apiPort }: ServerProcess) {
+  return { endpoint: `http://127.0.0.1:${apiPort}` };
+}
+
+function move(
+  from: ServerProcess,
+  to: ServerProcess,
+  options: Partial<MoveOptions> = {},
+  say = (_line: string) => {},
+): Promise<void> {
+  const common = { say, untilMs: Date.now() + DEADLINE_MS };
+  const all = { to: "other", yes: true, timeout: "4m", ...options };
+  return withState(
+    connectionOf(from),
+    (state, channel) =>
+      withState(connectionOf(to), (other, otherChannel) =>
+        moveCluster(
+          { ...common, state, channel },
+          { ...common, state: other, channel: otherChannel },
+          CLUSTER,
+          all,
+        )),
+  );
+}
+
+/** Runs the command until it prints a text. */
+async function interrupt(
+  from: ServerProcess,
+  to: ServerProcess,
+  text: string,
+  abort = false,
+): Promise<void> {
+  const stop = (line: string) => assert.ok(!line.includes(text), "interrupted");
+  assert.match(String(await move(from, to, { abort }, stop).catch(formatError)), /interrupted/);
+}
+
+async function untilMovable(from: ServerProcess, to: ServerProcess): Promise<void> {
+  const check = () => move(from, to, { dryRun: true });
+  await within(DEADLINE_MS, "it can move", () => check().then(() => true, () => false)).catch(
+    check,
+  );
+}
+
+async function define(server: ServerProcess, machines: readonly EmulatedMachine[]): Promise<void> {
+  const { state } = server;
+  const labels = { [LABEL_CLUSTER]: CLUSTER };
+  const own = { labels, annotations: { [ANNOTATION_SECRETS]: "zone" } };
+  await createCluster(state, machines.slice(0, -1).map(({ uuid }) => uuid));
+  await createResource(state, ClusterMaintenance, CLUSTER, {
+    spec: { controlPlaneWatch: "1s", networkTrial: "30s" },
+  });
+  for (const value of ["first-value", "second-value"]) {
+    await withState(
+      connectionOf(server),
+      (_, channel) => writeSecrets(channel, CLUSTER, new Map([["zone", value]])),
+    );
+  }
+  await createResource(state, ConfigPatch, "zone", {
+    ...own,
+    spec: { data: "machine:\n  nodeLabels:\n    zone: $(secret:zone)\n" },
+  });
+  const data =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: once, namespace: default}\ndata:\n  zone: $(secret:zone)\n";
+  await createResource(state, KubernetesManifestGroup, "once", {
+    ...own,
+    spec: { mode: Mode.ONE_TIME, data },
+  });
+  await createResource(state, MachineClass, "any", {
+    spec: { matchLabels: ["omni.sidero.dev/arch"] },
+  });
+  await createResource(state, MachineSet, "one-pool", {
+    labels: { ...labels, [LABEL_WORKER_ROLE]: "" },
+    spec: { machineAllocation: { name: "any", machineCount: 1 } },
+  });
+  for (const machine of machines) machine.powerOn();
+  for (const { uuid } of machines) await untilInventoried(state, uuid);
+  await within(
+    DEADLINE_MS,
+    "the manifest is applied",
+    async () =>
+      (await findResource(state, KubernetesManifestGroupStatus, "once"))?.spec.objects[0]?.state ===
+        "applied",
+  );
+}
+
+/** What a move must keep. */
+async function snapshot({ state }: ServerProcess, machines: readonly EmulatedMachine[]) {
+  const types = [Cluster, ClusterMove, ClusterMaintenance, MachineSet, MachineSetNode, ConfigPatch];
+  return {
+    definition: (await Promise.all(types.map((type) => findResources(state, type)))).flat()
+      .map(({ metadata: { id, labels, annotations }, spec }) => ({
+        id,
+        labels,
+        annotations,
+        spec,
+      })),
+    addresses: (await findResources(state, Link)).map(({ spec }) => spec.nodeSubnet),
+    manifestAppliedMs: (await findResource(state, KubernetesManifestGroupStatus, "once"))?.spec
+      .syncedMs,
+    machines: machines.map(({ bootId, calls, config, meta }) => ({
+      bootId,
+      meta: [...meta],
+      calls: [...calls].filter(([name]) => DISRUPTIVE.test(name)),
+      config: config?.replace(/^(?:#|apiUrl:| +image: .*installer).*\n/gm, ""),
+    })),
+  };
+}
+
+async function restart(server: ServerProcess): Promise<void> {
+  await server.end("SIGKILL");
+  await server.start();
+}
+
+async function startSite(cleanup: AsyncDisposableStack) {
+  const settings = { nodeTokens: { strict: true } };
+  const a = cleanup.use(
+    await startServerProcess({
+      settings: {
+        ...settings,
+        site: {
+          registryMirrors: [{ registry: "unused.example.org", endpoints: ["http://127.0.0.1:1"] }],
+        },
+      },
+    }),
+  );
+  const b = cleanup.use(await startServerProcess({ settings }));
+  const world = createWorld();
+  const start = () =>
+    cleanup.use(
+      startTestMachine(a, world, { pace: paceAt(100), bindAddress: "127.0.0.1", startsOff: true }),
+    );
+  const [first, second] = [start(), start()].sort((one, other) => one.uuid < other.uuid ? -1 : 1);
+  assert.ok(first && second);
+  const worker = start();
+  const machines = [first, second, worker];
+  await define(a, machines);
+  await untilMovable(a, b);
+  const before = await snapshot(a, machines);
+  const probe = cleanup.use(await startProbe(first, worker));
+  await probe.passes();
+  const assertOn = async (home: ServerProcess, other: ServerProcess): Promise<void> => {
+    await untilMovable(home, other);
+    assert.deepEqual(await snapshot(home, machines), before);
+    const { definition, addresses } = await snapshot(other, []);
+    assert.deepEqual([definition, addresses], [[], []]);
+    for (const { config } of machines) {
+      assert.ok(config?.includes(`grpc://127.0.0.1:${home.provisionPort}`));
+    }
+    await probe.passes();
+    console.log(probe.report());
+  };
+  return { a, b, first, second, worker, probe, assertOn };
+}
+
+type Site = Awaited<ReturnType<typeof startSite>>;
+
+async function abortHalfway({ a, b, first, worker, assertOn }: Site): Promise<void> {
+  await interrupt(b, a, `${worker.uuid}: connected`);
+  for (const { state } of [a, b]) {
+    const stored = await findResource(state, Cluster, CLUSTER);
+    assert.ok(stored);
+    await assert.rejects(
+      replaceResource(state, Cluster, stored, { spec: stored.spec, annotations: {} }),
+      /is moving/,
+    );
+    await assert.rejects(removeResource(state, Cluster, CLUSTER), /is moving/);
+    await assert.rejects(removeResource(state, ConfigPatch, "zone"), /is moving/);
+  }
+  await interrupt(b, a, `${first.uuid}: connected`, true);
+  await assert.rejects(move(b, a), /is being aborted/);
+  await interrupt(b, a, "has released", true);
+  await move(b, a, { abort: true });
+  await assertOn(b, a);
+}
+
+async function resumeEverywhere(
+  { a, b, first, second, worker, probe, assertOn }: Site,
+): Promise<void> {
+  const config = await Deno.readTextFile(a.configPath);
+  await interrupt(b, a, "stored on both");
+  await Deno.writeTextFile(
+    a.configPath,
+    config.replace(/(advertisedEndpoint: "127.0.0.1:)\d+/, `$1${freeUdpPort()}`),
+  );
+  await restart(a);
+  const running = first.config;
+  assert.match(String(await move(b, a).catch(formatError)), /did not connect to .* WireGuard port/);
+  await within(DEADLINE_MS, "the machine has returned", () => first.config === running);
+  await Deno.writeTextFile(a.configPath, config);
+  await restart(a);
+  for (const machine of [first, worker, second]) {
+    await interrupt(b, a, `${machine.uuid}: connected`);
+    if (machine === worker) await restart(b);
+    await probe.passes();
+  }
+  await interrupt(b, a, "has released");
+  assert.match(String(await move(b, a, { abort: true }).catch(formatError)), /finish the move/);
+  await interrupt(b, a, "has unlocked");
+  await move(b, a);
+  await assertOn(a, b);
+}
+
+async function rebootOnTarget({ a, b, worker }: Site): Promise<void> {
+  await move(a, b);
+  const keyOf = async () => (await findResource(b.state, Link, worker.uuid))?.spec.nodePublicKey;
+  const key = await keyOf();
+  worker.reboot();
+  await within(
+    DEADLINE_MS,
+    "the worker is back",
+    async () =>
+      await keyOf() !== key &&
+      (await findResource(b.state, Machine, worker.uuid))?.spec.connected === true,
+  );
+  assert.deepEqual(await a.state.list(Link), []);
+}
+
+Deno.test("a running cluster moves between two servers", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup);
+  const { a, b, assertOn } = site;
+  const steps = {
+    "it keeps its definition, and its machines keep running": async () => {
+      await move(a, b);
+      await move(a, b);
+      await assertOn(b, a);
+    },
+    "neither server accepts changes halfway, and an abort undoes the move": abortHalfway,
+    "it resumes after a blocked port, killed servers and an interruption at each step":
+      resumeEverywhere,
+    "a machine whose image names the source joins the target after a reboot": rebootOnTarget,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await t.step(name, () => step(site))) break;
+  }
+});
