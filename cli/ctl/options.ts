@@ -57,6 +57,20 @@ export function listCommand(description: string, ...formats: readonly TextFormat
   return serverCommand("list", description).alias("ls").addOption(outputOption(...formats));
 }
 
+/** A {@linkcode listCommand} that can read the servers of several contexts. */
+export function spanningListCommand(description: string) {
+  const single = ["endpoint", "context", "ca"];
+  return listCommand(description)
+    .addOption(
+      new Option("--contexts <contexts>", "read these comma-separated saved contexts").argParser(
+        collect,
+      ).conflicts(single),
+    )
+    .addOption(
+      new Option("--all-contexts", "read all saved contexts").conflicts([...single, "contexts"]),
+    );
+}
+
 /** The option `--selector`. */
 export function selectorOption() {
   return new Option("-l, --selector <terms>", "label selector, such as a=b,c!=d,!e,f in (g,h)");

@@ -10,11 +10,11 @@ import {
   acceptRiskOption,
   commandGroup,
   labelsArgument,
-  listCommand,
   optionalCluster,
   readingCommand,
   selectorOption,
   serverCommand,
+  spanningListCommand,
   underHeading,
   yesOption,
 } from "../options.ts";
@@ -221,7 +221,7 @@ function rotateCommand(): CommandUnknownOpts {
 export function clusterCommand(): CommandUnknownOpts {
   return commandGroup("cluster", "manage clusters", [
     ...underHeading("Inspect", [
-      listCommand("list clusters")
+      spanningListCommand("list clusters")
         .addOption(selectorOption())
         .action(async (options) => (await import("./list.ts")).runClusterList(options)),
       withWaitDuration(statusCommand(), "--timeout=0"),

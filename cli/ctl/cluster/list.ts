@@ -11,8 +11,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
-import { type ConnectOptions, withState } from "../connect.ts";
-import { printRows } from "../output/rows.ts";
+import { type ContextsOptions, printList } from "../across_contexts.ts";
 import { wordsOf } from "../../../base/words.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import type { Resource } from "../../../cosi/resource.ts";
@@ -47,14 +46,12 @@ export function rowOf({ metadata, spec }: Resource<typeof ClusterStatus>) {
 
 /** Prints one line for each cluster. */
 export async function runClusterList(
-  options: ConnectOptions & OutputOptions & { readonly selector?: string },
+  options: ContextsOptions & OutputOptions & { readonly selector?: string },
 ): Promise<void> {
   const selection = readSelection(options.selector);
-  const statuses = await withState(
-    options,
-    (state) => findResources(state, ClusterStatus, selection),
-  );
-  printRows(statuses.map(rowOf), options.output, {
+  const read = async (state: State) =>
+    (await findResources(state, ClusterStatus, selection)).map(rowOf);
+  await printList(options, read, {
     key: "name",
     wide: ["connected", "available", "tainted"],
     empty: "no clusters",

@@ -7,9 +7,9 @@ import { collect } from "../../repeated_option.ts";
 import {
   commandGroup,
   labelsArgument,
-  listCommand,
   selectorOption,
   serverCommand,
+  spanningListCommand,
   underHeading,
   yesOption,
 } from "../options.ts";
@@ -222,7 +222,7 @@ function identityCommands(): CommandUnknownOpts[] {
 
 function inspectCommands(): CommandUnknownOpts[] {
   return [
-    listCommand("list machines")
+    spanningListCommand("list machines")
       .option("-c, --cluster <name>", "list only the machines of this cluster")
       .addOption(selectorOption())
       .action(async (options) => (await import("./list.ts")).runMachineList(options)),

@@ -12,13 +12,13 @@ import { reasonsOfMember, stageOf } from "../../../resources/machine/machine_sta
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { getCluster } from "../cluster/list.ts";
-import { type ConnectOptions, withState } from "../connect.ts";
-import { printRows } from "../output/rows.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
 import { readSelection } from "../usage.ts";
 import { compareNames, wordsOf } from "../../../base/words.ts";
 import type { Format } from "../output/formats.ts";
 
-interface ListOptions extends ConnectOptions {
+interface ListOptions extends ContextsOptions {
   readonly output: Format;
   readonly cluster?: string;
   readonly selector?: string;
@@ -28,25 +28,25 @@ interface ListOptions extends ConnectOptions {
 export async function runMachineList(options: ListOptions): Promise<void> {
   const { cluster, selector } = options;
   const selection = readSelection(selector);
-  const [machines, statuses, upgradeList] = await withState(options, async (state) => {
-    if (cluster !== undefined) await getCluster(state, cluster);
-    return await Promise.all([
+  const read = async (state: State) => {
+    if (cluster !== undefined && !spansContexts(options)) await getCluster(state, cluster);
+    const [machines, statuses, upgradeList] = await Promise.all([
       findResources(state, MachineStatus, selection),
       findResources(state, ClusterMachineStatus),
       findResources(state, MachineUpgrade),
     ]);
-  });
-  const members = new Map(statuses.map((member) => [member.metadata.id, member]));
-  const upgrades = new Map(upgradeList.map((upgrade) => [upgrade.metadata.id, upgrade]));
-  const rows = machines.filter(({ spec }) => cluster === undefined || spec.cluster === cluster)
-    .map((machine) =>
-      rowOf(machine, members.get(machine.metadata.id), upgrades.get(machine.metadata.id))
-    )
-    .sort((a, b) =>
-      compareNames(a.cluster, b.cluster) || compareNames(a.role, b.role) ||
-      compareNames(a.name, b.name)
-    );
-  printRows(rows, options.output, {
+    const members = new Map(statuses.map((member) => [member.metadata.id, member]));
+    const upgrades = new Map(upgradeList.map((upgrade) => [upgrade.metadata.id, upgrade]));
+    return machines.filter(({ spec }) => cluster === undefined || spec.cluster === cluster)
+      .map((machine) =>
+        rowOf(machine, members.get(machine.metadata.id), upgrades.get(machine.metadata.id))
+      )
+      .sort((a, b) =>
+        compareNames(a.cluster, b.cluster) || compareNames(a.role, b.role) ||
+        compareNames(a.name, b.name)
+      );
+  };
+  await printList(options, read, {
     key: "uuid",
     wide: ["arch", "cores", "memory", "disks"],
     dataOnly: ["connected", "talosVersion", "memoryBytes", "diskBytes", "labels"],

@@ -10,8 +10,11 @@ import { createTable } from "./table.ts";
 type Labels = Readonly<Record<string, string>>;
 type Value = string | number | boolean | readonly string[] | Labels;
 
+/** One line of a list, by column. */
+export type Row = Readonly<Record<string, Value>>;
+
 /** Prints rows, in which `name` prints the column `key`. */
-export function printRows<R extends Readonly<Record<string, Value>>>(
+export function printRows<R extends Row>(
   rows: readonly R[],
   format: Format,
   { key, wide, dataOnly = [], empty }: {
