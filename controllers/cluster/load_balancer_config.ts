@@ -28,6 +28,8 @@ export interface BalancerAddresses {
   readonly address: string;
   readonly firstPort: number;
   readonly lastPort: number;
+  /** Lower ports are given out last, so that they stay free for clusters from other servers. */
+  readonly startPort?: number | undefined;
 }
 
 const ALL = quiet(every(LoadBalancerConfig));
@@ -70,7 +72,7 @@ export function loadBalancerConfigController(addresses: BalancerAddresses): Cont
 export function planLoadBalancerConfig(
   cluster: Resource<typeof Cluster>,
   { endpoint, balancers, machines }: FactsOf<typeof INPUTS>,
-  { address, firstPort, lastPort }: BalancerAddresses,
+  { address, firstPort, lastPort, startPort = firstPort }: BalancerAddresses,
 ): Plan<typeof LoadBalancerConfig> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -82,7 +84,9 @@ export function planLoadBalancerConfig(
   const isFree = Number.isInteger(wanted) && wanted >= firstPort && wanted <= lastPort &&
     !takenPorts.has(wanted);
   const port = current?.spec.bindPort ??
-    (isFree ? wanted : lowestFree(firstPort, lastPort, takenPorts));
+    (isFree
+      ? wanted
+      : lowestFree(startPort, lastPort, takenPorts) ?? lowestFree(firstPort, lastPort, takenPorts));
   if (port === undefined) {
     return wait(ClusterReason.LoadBalancerPortsExhausted(firstPort, lastPort), {
       retryAfterMs: 30_000,

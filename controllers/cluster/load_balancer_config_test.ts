@@ -73,3 +73,11 @@ Deno.test("cluster.LoadBalancerConfigController gives no port twice", async () =
   await harness.create(Cluster, "d", {});
   await harness.eventually(LoadBalancerConfig, "d", () => {});
 });
+
+Deno.test("planLoadBalancerConfig() begins its search at the start port", () => {
+  const plan = planLoadBalancerConfig(CLUSTER, NOTHING, {
+    ...ADDRESSES,
+    startPort: ADDRESSES.lastPort,
+  });
+  strictEqual(plan.kind === "write" && plan.spec.bindPort, String(ADDRESSES.lastPort));
+});

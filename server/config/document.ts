@@ -270,6 +270,12 @@ export const DOCUMENT = section({
       doc: "Port range for the clusters' Kubernetes API load balancers.",
       parse: parsePortRange,
     }),
+    startPort: optionalKey({
+      syntax: "port",
+      doc:
+        "First port to try for a new cluster. Give servers that exchange clusters different values.",
+      parse: parseIntegerInRange(1, 65535),
+    }),
   }),
   ...DISTRIBUTION_KEYS,
   imageFactory: IMAGE_FACTORY,

@@ -153,6 +153,7 @@ const CASES: readonly (readonly [string, ...string[]])[] = [
   ["kubernetesRegistry: registry.example.org:5000/k8s/"],
   ["kubernetesRegistry: https://registry.example.org", "kubernetesRegistry"],
   ["loadBalancer: { portRange: 1-65536 }", "loadBalancer.portRange"],
+  ["loadBalancer: { startPort: 9999 }", "loadBalancer.startPort"],
   ["loadBalancer: { portRange: 1000 }", "loadBalancer.portRange"],
   ["loadBalancer: { portRange: 8000-9000 }"],
   ...["discovery", "kms"].map((service): [string, string] => [

@@ -231,6 +231,14 @@ function checkDiscovery({ discovery }: PartialDocument, report: Report): void {
 
 function checkTunnelPorts(document: PartialDocument, report: Report): void {
   const { first = Infinity, last = 0 } = document.loadBalancer?.portRange ?? {};
+  const start = document.loadBalancer?.startPort;
+  if (start !== undefined && last > 0 && (start < first || start > last)) {
+    report({
+      path: "loadBalancer.startPort",
+      value: start,
+      rule: `must be in loadBalancer.portRange, ${first}-${last}`,
+    });
+  }
   const services = [
     [document.discovery, DISCOVERY_PORT, "discovery service"],
     [document.kms, KMS_PORT, "KMS"],

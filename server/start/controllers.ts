@@ -145,11 +145,7 @@ export function startControllers(
     balancers,
     kubernetes: kubernetes.api,
     ...kubernetesAdapters(context, kubernetes, sessions, discovery),
-    balancerAddresses: {
-      address: SERVER_ADDRESS,
-      firstPort: config.loadBalancer.portRange.first,
-      lastPort: config.loadBalancer.portRange.last,
-    },
+    balancerAddresses: balancerAddressesOf(context),
     ...configSources(context),
     schematics: context.offlineFactory ?? startFactory(context, state),
     ...logPorts(state, logs),
@@ -215,4 +211,13 @@ function startFactory({ config, offers, log, cleanup }: Context, state: WatchedS
     return client;
   };
   return { ...factory, at };
+}
+
+function balancerAddressesOf({ config: { loadBalancer: { portRange, startPort } } }: Context) {
+  return {
+    address: SERVER_ADDRESS,
+    firstPort: portRange.first,
+    lastPort: portRange.last,
+    startPort,
+  };
 }
