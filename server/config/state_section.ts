@@ -71,6 +71,10 @@ export const STATE = section({
       doc: "Prefix of all keys in etcd.",
       parse: parseText,
     }),
+    serverName: optionalText(
+      "text",
+      "Name that a server shares with its standbys. A server with another name refuses the prefix.",
+    ),
     leaseTtl: key({
       syntax: "duration",
       fallback: "5s",

@@ -40,6 +40,7 @@ export interface EtcdLayout {
   readonly epochs: Uint8Array;
   readonly keyCheck: Uint8Array;
   readonly leader: Uint8Array;
+  readonly serverName: Uint8Array;
   resource(ref: Ref): Uint8Array;
   kind(kind: Kind): Uint8Array;
   /** The kind that a per-kind key of Batuta refers to; `undefined` for other keys. */
@@ -60,6 +61,7 @@ export function etcdLayout(prefix: string): EtcdLayout {
     epochs: encoder.encode(`${own}epochs`),
     keyCheck: encoder.encode(`${own}key-check`),
     leader: encoder.encode(`${own}leader`),
+    serverName: encoder.encode(`${own}server-name`),
     resource: (ref) => {
       const hash = createHash("sha256").update(ref.id).digest("hex");
       return encoder.encode(`${prefix}/${path(ref)}/${hash}`);
