@@ -2,7 +2,7 @@
 
 /** Installs the Helm chart on a real API server, where no pod runs. @module */
 
-import { match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { ROOT } from "../../scripts/tree.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
@@ -60,4 +60,37 @@ export async function installChart(
   const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "batuta-0" }, spec };
   await Deno.writeTextFile(`${home}/pod.json`, JSON.stringify(pod));
   match(await kubectl("create", "-f", `${home}/pod.json`), /created/);
+  await addServer(helm, kubectl);
+}
+
+type Tool = (...args: string[]) => Promise<string>;
+
+async function addServer(helm: Tool, kubectl: Tool): Promise<void> {
+  const values = `${REQUIRED},${HIGH_AVAILABILITY},extraServers.west.domain=west.example.org`;
+  const refused = {
+    "config.state.etcd.prefix=/batuta": /prefixes .* overlap/,
+    "extraServers.west.config.state.etcd.prefix=/cosi": /prefixes .* overlap/,
+    "extraServers.north.replicas=1": /its own domain/,
+    "extraServers.North.domain=north.example.org": /lower-case/,
+  };
+  for (const [value, error] of Object.entries(refused)) {
+    await rejects(helm("template", CHART, "--set", `${values},${value}`), error);
+  }
+  const get = async (name: string) => JSON.parse(await kubectl("get", name, "-ojson"));
+  const before = await get("statefulset/batuta");
+  await helm("upgrade", "batuta", CHART, "--set", values);
+  deepStrictEqual((await get("statefulset/batuta")).spec, before.spec);
+  const { spec } = await get("statefulset/batuta-west");
+  strictEqual(spec.replicas, 2);
+  strictEqual(spec.selector.matchLabels["app.kubernetes.io/instance"], "batuta-west");
+  deepStrictEqual((await get("service/batuta-west")).spec.selector, spec.selector.matchLabels);
+  const { state: { etcd }, machineApiAdvertisedUrl } = parseConfig(
+    (await get("configmap/batuta-west")).data["batuta.yaml"],
+  );
+  deepStrictEqual([
+    etcd.prefix,
+    etcd.serverName,
+    etcd.endpoints.length,
+    machineApiAdvertisedUrl.host,
+  ], ["/batuta/west", "west", 1, "west.example.org"]);
 }

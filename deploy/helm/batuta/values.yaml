@@ -30,6 +30,11 @@ config:
 # More than one needs tls.existingSecret and an external etcd in config.state.
 replicas: 1
 
+# Further servers on the same etcd, by name. Each takes the values of this file and overrides some,
+# at least the domain. Its etcd prefix is /batuta/NAME.
+#   west: { domain: west.example.org }
+extraServers: {}
+
 service:
   type: LoadBalancer
   annotations: {}

@@ -1,3 +1,6 @@
+{{- include "batuta.eachServer" (list . "batuta.configmap") }}
+
+{{- define "batuta.configmap" }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -5,3 +8,4 @@ metadata:
   labels: {{- include "batuta.labels" . | nindent 4 }}
 data:
   batuta.yaml: | {{- include "batuta.config" . | nindent 4 }}
+{{- end }}

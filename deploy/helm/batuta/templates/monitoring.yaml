@@ -1,3 +1,6 @@
+{{- include "batuta.eachServer" (list . "batuta.monitoring") }}
+
+{{- define "batuta.monitoring" }}
 {{- if .Values.monitoring.enabled }}
 {{- $config := include "batuta.config" . | fromYaml }}
 {{- if not $config.auth.publicMetrics }}
@@ -19,7 +22,8 @@ spec:
         - action: replace
           targetLabel: job
           replacement: {{ printf "batuta/%s/%s" .Release.Namespace .Release.Name | quote }}
-{{- if .Values.monitoring.rules }}
+{{- /* The rules cover all servers. */}}
+{{- if and .Values.monitoring.rules (not .IsExtra) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -28,5 +32,6 @@ metadata:
   labels: {{- merge (include "batuta.labels" . | fromYaml) .Values.monitoring.labels | toYaml | nindent 4 }}
 {{- $runbook := .Values.monitoring.runbookUrl | default (printf "%s/ui/help/operate/alerts" $config.api.advertisedUrl) }}
 spec: {{- .Values.monitoring.rules | replace "docs/operate/alerts.md" $runbook | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,3 +1,6 @@
+{{- include "batuta.eachServer" (list . "batuta.service") }}
+
+{{- define "batuta.service" }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,3 +20,4 @@ spec:
     - { name: kubernetes, port: 8095, targetPort: kubernetes }
     - { name: join, port: 8090, targetPort: join }
     - { name: wireguard, port: 50180, targetPort: wireguard, protocol: UDP }
+{{- end }}

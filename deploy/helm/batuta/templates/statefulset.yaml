@@ -1,3 +1,6 @@
+{{- include "batuta.eachServer" (list . "batuta.statefulset") }}
+
+{{- define "batuta.statefulset" }}
 {{- $config := include "batuta.config" . | fromYaml }}
 {{- $hasStandbys := gt (int .Values.replicas) 1 }}
 {{- if and $hasStandbys (not (and (eq (dig "state" "kind" "" $config) "etcd") (dig "state" "etcd" "endpoints" list $config))) }}
@@ -122,3 +125,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.persistence.size }}
+{{- end }}
