@@ -157,6 +157,7 @@ async function openExternalEtcd(
   let seen: string | undefined;
   return await openEtcdStore({
     endpoints: etcd.endpoints,
+    serverName: etcd.serverName,
     prefix: etcd.prefix,
     tls: {
       ca: read(etcd.certificateAuthority),

@@ -1,54 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { freePort, startChild } from "../../../base/child.ts";
-import { systemClock } from "../../../base/clock.ts";
 import { formatError } from "../../../base/errors.ts";
 import { changed, draft, KIND, ref } from "../../state/conformance.ts";
 import { openState } from "../../state/core.ts";
 import { createEtcdClient } from "./client.ts";
 import { etcdLayout, rangeEnd } from "./layout.ts";
 import { type EtcdStoreOptions, openEtcdStore } from "./store.ts";
+import { ANY_KEY, HAS_ETCD, startEtcdCluster, until } from "./testing_cluster.ts";
 
-const ignore = (await new Deno.Command("sh", { args: ["-c", "command -v etcd"], stdout: "null" })
-  .output()).code !== 0;
-
-const ANY_KEY = Uint8Array.of(0);
-
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + 60_000; !await holds(); await systemClock.sleep(50)) {
-    ok(Date.now() < endMs, what);
-  }
-}
-
-/** Starts an etcd cluster with default settings: in particular, without auto-compaction. */
-async function startCluster(size: number, ...flags: string[]) {
-  await using cleanup = new AsyncDisposableStack();
-  const directory = await Deno.makeTempDir();
-  cleanup.defer(() => Deno.remove(directory, { recursive: true }));
-  const url = (): string => `http://127.0.0.1:${freePort()}`;
-  const urls = Array.from({ length: size }, () => ({ endpoint: url(), peer: url() }));
-  const members = urls.map(({ endpoint, peer }, index) => {
-    const pidFile = `${directory}/${index}.pid`;
-    const child = startChild("sh", [
-      ...["-c", 'echo $$ >"$0"; exec etcd "$@"', pidFile],
-      ...[`--name=m${index}`, `--data-dir=${directory}/${index}`, ...flags],
-      ...[`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`],
-      ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
-      `--initial-cluster=${urls.map(({ peer }, index) => `m${index}=${peer}`)}`,
-    ], { endsBy: "KILL" });
-    cleanup.defer(child.close);
-    const freeze = (): void => Deno.kill(Number(Deno.readTextFileSync(pidFile)), "SIGSTOP");
-    return { endpoint, freeze };
-  });
-  for (const { endpoint } of members) {
-    const client = createEtcdClient({ endpoints: [endpoint] });
-    cleanup.defer(client.close);
-    await until("etcd answers", () => client.range({ key: ANY_KEY }).then(Boolean, () => false));
-  }
-  const started = cleanup.move();
-  return { members, [Symbol.asyncDispose]: () => started.disposeAsync() };
-}
+const ignore = !HAS_ETCD;
 
 async function open(endpoints: string[], options: Partial<EtcdStoreOptions> = {}) {
   const store = await openEtcdStore({ endpoints, identity: "one", onLost: () => {}, ...options });
@@ -62,7 +23,7 @@ async function isLeader(endpoint: string): Promise<boolean> {
 
 for (const role of ["follower", "leader"]) {
   Deno.test(`the server stays active when its etcd ${role} hangs`, { ignore }, async () => {
-    await using cluster = await startCluster(3);
+    await using cluster = await startEtcdCluster(3);
     const leads = await Promise.all(cluster.members.map(({ endpoint }) => isLeader(endpoint)));
     const used = cluster.members[leads.indexOf(role === "leader")];
     ok(used);
@@ -88,7 +49,7 @@ Deno.test(
   "the active server compacts etcd, unless compaction is disabled",
   { ignore },
   async () => {
-    await using cluster = await startCluster(1);
+    await using cluster = await startEtcdCluster(1);
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
     const client = createEtcdClient({ endpoints });
     using _client = { [Symbol.dispose]: client.close };
@@ -111,7 +72,7 @@ Deno.test(
   "the error for a full etcd explains how to free space, on a write and at startup",
   { ignore },
   async () => {
-    await using cluster = await startCluster(1, "--quota-backend-bytes=1000000");
+    await using cluster = await startEtcdCluster(1, "--quota-backend-bytes=1000000");
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
     const isExplained = (error: unknown): boolean => {
       match(
@@ -138,7 +99,7 @@ Deno.test(
   "a state that another COSI program wrote opens after every write",
   { ignore },
   async () => {
-    await using cluster = await startCluster(1);
+    await using cluster = await startEtcdCluster(1);
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
     const create = async (id: string, type = KIND.type): Promise<void> => {
       await using state = await open(endpoints);

@@ -29,6 +29,8 @@ export interface CampaignOptions {
   readonly signal?: AbortSignal | undefined;
   /** Waits between two checks of the key, for at most this time. */
   readonly pause: (ms: number) => Promise<void>;
+  /** Throws if this server must not take part. Called at first, and again once it has won. */
+  readonly check?: ((hasWon: boolean) => Promise<void>) | undefined;
   /** Called whenever another server is found to be the leader. */
   readonly onStandby?: ((active: string) => void) | undefined;
   /** Called once when this server loses the leadership. */
@@ -62,12 +64,15 @@ export async function campaign(options: CampaignOptions): Promise<Leadership> {
   while (!signal?.aborted) {
     try {
       const { kvs: [holder] } = await client.range({ key });
+      if (!reached) await options.check?.(false);
       reached = true;
       if (holder !== undefined && options.isAlone) {
         await client.revokeLease(holder.lease);
         continue;
       }
       const won = holder === undefined ? await attempt(options) : undefined;
+      // Another server may have passed its check at the same time.
+      if (won !== undefined) await checkWinner(options, won);
       if (won !== undefined) return keepLeaseAlive(options, won);
       if (holder !== undefined) onStandby?.(new TextDecoder().decode(holder.value));
     } catch (error) {
@@ -86,6 +91,15 @@ interface AcquiredLease {
   readonly lease: bigint;
   readonly createRevision: bigint;
   readonly expiresAtMs: number;
+}
+
+async function checkWinner({ client, check }: CampaignOptions, won: AcquiredLease): Promise<void> {
+  try {
+    await check?.(true);
+  } catch (error) {
+    await client.revokeLease(won.lease).catch(() => {});
+    throw error;
+  }
 }
 
 /** Tries to create the key. */

@@ -30,10 +30,13 @@ import type { Replica, ReplicaSource } from "./replica.ts";
 import { FORMAT } from "../format.ts";
 import { encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
 import { extendStore, type Store, type StoreBatch, type StoreImage } from "../../state/store.ts";
+import { checkPrefix, claimPrefix } from "./prefix_claim.ts";
 
 export interface EtcdStoreOptions extends EtcdClientOptions, FollowerEvents {
   /** The common prefix of all resource keys. */
   readonly prefix?: string | undefined;
+  /** Stored with the state. A server with another name cannot open it. */
+  readonly serverName?: string | undefined;
   /** The encryption keys. Records are not encrypted when absent. */
   readonly keys?: StateKeys | undefined;
   /** The name under which other servers see this server. */
@@ -79,7 +82,8 @@ type Comparison = MessageInitShape<typeof CompareSchema>;
  * Throws `unavailable` when no member can be reached, `cancelled` when the signal aborts.
  */
 export async function openEtcdStore(options: EtcdStoreOptions): Promise<Store> {
-  const layout = etcdLayout(options.prefix ?? "/cosi");
+  const { prefix = "/cosi", serverName } = options;
+  const layout = etcdLayout(prefix);
   const client = createEtcdClient(options);
   const source = { client, layout, codec: createCodec(options.keys) };
   const follower = new Follower(source, options);
@@ -89,6 +93,7 @@ export async function openEtcdStore(options: EtcdStoreOptions): Promise<Store> {
       client,
       key: layout.leader,
       ttlSeconds: options.leaseTtlSeconds ?? LEASE_TTL_SECONDS,
+      check: (hasWon) => (hasWon ? claimPrefix : checkPrefix)(client, { prefix, serverName }),
       pause: (ms) => follower.whileLeaderStays(ms),
       onStandby(active) {
         options.onStandby?.(active);
