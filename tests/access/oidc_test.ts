@@ -5,29 +5,21 @@ import { createAccount, getAccount } from "../../access/accounts/users.ts";
 import { fieldsOf, PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource } from "../../cosi/typed.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
-import { ANN_CLAIMS, startWithProvider } from "../support/oidc_provider.ts";
+import { ANN_CLAIMS, followRedirects, startWithProvider } from "../support/oidc_provider.ts";
 import { ANN } from "../support/sign_in_server.ts";
-
-async function follow(visitor: TestBrowser, start: string, until: RegExp): Promise<string> {
-  let address = start;
-  while (!until.test(address)) {
-    const { headers, status, text } = await visitor.fetch(address);
-    strictEqual(status, 303, text);
-    address = new URL(headers.get("location") ?? "", address).href;
-  }
-  return address;
-}
 
 /** Starts a login at the provider, and returns the callback URL that it redirects to. */
 async function setOut(visitor: TestBrowser, page = ""): Promise<string> {
   visitor.cookies.clear();
   const { redirect = "" } = await visitor.call("provider", fieldsOf(page));
-  return await follow(visitor, redirect, /\/oidc\/consume\?/);
+  return await followRedirects(visitor, redirect, /\/oidc\/consume\?/);
 }
 
 /** Completes the login. Returns the signed-in user and role, or the error that the page shows. */
 async function comeBack(visitor: TestBrowser, address: string): Promise<string> {
-  const { person, problem } = await visitor.view(await follow(visitor, address, /\/auth\/(\?|$)/));
+  const { person, problem } = await visitor.view(
+    await followRedirects(visitor, address, /\/auth\/(\?|$)/),
+  );
   return problem ?? `${person?.identity} ${person?.role}`;
 }
 
