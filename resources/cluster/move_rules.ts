@@ -15,7 +15,7 @@ import { MachineLabel } from "../machine/machine_label.ts";
 import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { RiskAcknowledgement } from "../risk/risk.ts";
-import type { Rule } from "../rules.ts";
+import type { Rule, RuleContext } from "../rules.ts";
 import { ClusterSite } from "../site/site.ts";
 import { ExtensionsConfiguration } from "../talos/extensions_configuration.ts";
 import { KernelArgs } from "../talos/kernel_args.ts";
@@ -25,6 +25,7 @@ import { ClusterTemplateRecord } from "./cluster_template_record.ts";
 import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { NodeForceDestroyRequest } from "./node_force_destroy_request.ts";
+import type { Refuse } from "../../cosi/resource.ts";
 
 /** The types of a cluster's definition, by what links a resource to the cluster. */
 export const DEFINITION: Readonly<Record<"id" | "label" | "machine", readonly ResourceType[]>> = {
@@ -41,9 +42,14 @@ export const DEFINITION: Readonly<Record<"id" | "label" | "machine", readonly Re
   machine: [MachineLabel, KernelArgs, MachineInstallDiskConfig, GRPCTunnelConfig],
 };
 
+interface Owners {
+  readonly cluster?: string | undefined;
+  readonly machine?: string | undefined;
+}
+
 function ownersOf(
   { type, id, labels }: Metadata,
-): { cluster?: string | undefined; machine?: string | undefined } {
+): Owners {
   const isOneOf = (...types: ResourceType[]) => types.some((each) => each.type === type);
   if (isOneOf(...DEFINITION.id, ClusterSite)) return { cluster: id };
   if (isOneOf(...DEFINITION.machine, DisruptionRequest, NodeForceDestroyRequest)) {
@@ -54,16 +60,24 @@ function ownersOf(
     : {};
 }
 
-/** A change would be lost on the other server, and after an unlock both servers would act. */
-export const checkNotMoving: Rule<DescMessage> = ({ metadata, stored }, refuse, { find }) => {
-  const names = [metadata, stored?.metadata ?? metadata].map(ownersOf).flatMap((
+/** Refuses a change if one of these clusters, or the cluster of one of these machines, is moving. */
+export function refuseIfMoving(
+  owners: readonly Owners[],
+  refuse: Refuse,
+  { find }: RuleContext,
+): void {
+  const name = owners.flatMap((
     { cluster, machine },
-  ) => [cluster, machine && find(MachineSetNode, machine)?.metadata.labels[LABEL_CLUSTER]]);
-  const name = names.find((each) => each && find(ClusterMove, each));
+  ) => [cluster, machine && find(MachineSetNode, machine)?.metadata.labels[LABEL_CLUSTER]])
+    .find((each) => each && find(ClusterMove, each));
   if (name === undefined) return;
   const command = sh`batuta ctl cluster move ${name} --to CONTEXT`;
   refuse(
     `cluster "${name}"`,
     `is moving between servers; repeat "${command}" to finish the move, or add --abort`,
   );
-};
+}
+
+/** A change would be lost on the other server, and after an unlock both servers would act. */
+export const checkNotMoving: Rule<DescMessage> = ({ metadata, stored }, refuse, context) =>
+  refuseIfMoving([metadata, stored?.metadata ?? metadata].map(ownersOf), refuse, context);

@@ -31,6 +31,7 @@ import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
 import { parseOverlay } from "../../talos/config/schematic_text.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
+import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 
 const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
   patch: (text) =>
@@ -95,12 +96,14 @@ export function createContentChecks(
   };
   return (verb, target, draft) => {
     if (!isWrite({ verb }) && (target.type === Link.type || target.type === Machine.type)) {
-      checkLastControlPlane(target.id ?? "", (subject, rule) => {
+      const refuse = (subject: string, rule: string): never => {
         throw new CodedError(
           "invalidArgument",
           `Cannot remove machine "${target.id}": ${subject} ${rule}`,
         );
-      }, context);
+      };
+      refuseIfMoving([{ machine: target.id }], refuse, context);
+      checkLastControlPlane(target.id ?? "", refuse, context);
     }
     const type = writable.get(target.type);
     if (type === undefined) return;

@@ -7,7 +7,6 @@ import assert from "node:assert/strict";
 import { formatError } from "../../base/errors.ts";
 import { writeSecrets } from "../../cli/ctl/adoption/secrets.ts";
 import { withState } from "../../cli/ctl/connect.ts";
-import { moveCluster, type MoveOptions } from "../../cli/ctl/move/move.ts";
 import {
   createResource,
   findResource,
@@ -45,52 +44,10 @@ import {
   within,
 } from "../support/server_process.ts";
 import { startProbe } from "./move_probe.ts";
+import { connectionOf, interrupt, move, untilMovable } from "../support/move_command.ts";
 
 const DISRUPTIVE =
   /^(?:Bootstrap|Reset|Reboot|Shutdown|Etcd(?:Leave|Remove|Forfeit|Recover))|Upgrade|Install/;
-
-function connectionOf({ apiPort }: ServerProcess) {
-  return { endpoint: `http://127.0.0.1:${apiPort}` };
-}
-
-function move(
-  from: ServerProcess,
-  to: ServerProcess,
-  options: Partial<MoveOptions> = {},
-  say = (_line: string) => {},
-): Promise<void> {
-  const common = { say, untilMs: Date.now() + DEADLINE_MS };
-  const all = { to: "other", yes: true, timeout: "4m", ...options };
-  return withState(
-    connectionOf(from),
-    (state, channel) =>
-      withState(connectionOf(to), (other, otherChannel) =>
-        moveCluster(
-          { ...common, state, channel },
-          { ...common, state: other, channel: otherChannel },
-          CLUSTER,
-          all,
-        )),
-  );
-}
-
-/** Runs the command until it prints a text. */
-async function interrupt(
-  from: ServerProcess,
-  to: ServerProcess,
-  text: string,
-  abort = false,
-): Promise<void> {
-  const stop = (line: string) => assert.ok(!line.includes(text), "interrupted");
-  assert.match(String(await move(from, to, { abort }, stop).catch(formatError)), /interrupted/);
-}
-
-async function untilMovable(from: ServerProcess, to: ServerProcess): Promise<void> {
-  const check = () => move(from, to, { dryRun: true });
-  await within(DEADLINE_MS, "it can move", () => check().then(() => true, () => false)).catch(
-    check,
-  );
-}
 
 async function define(server: ServerProcess, machines: readonly EmulatedMachine[]): Promise<void> {
   const { state } = server;
@@ -216,6 +173,7 @@ async function abortHalfway({ a, b, first, worker, assertOn }: Site): Promise<vo
     );
     await assert.rejects(removeResource(state, Cluster, CLUSTER), /is moving/);
     await assert.rejects(removeResource(state, ConfigPatch, "zone"), /is moving/);
+    await assert.rejects(removeResource(state, Link, worker.uuid), /is moving/);
   }
   await interrupt(b, a, `${first.uuid}: connected`, true);
   await assert.rejects(move(b, a), /is being aborted/);

@@ -126,8 +126,10 @@ export async function executeMove(servers: Servers, name: string): Promise<void>
   }
   await release(source, move);
   source.say("the source has released the cluster");
-  if (await takesPart(target, move)) await advance(target, move, Step.ACTIVATE);
-  source.say("the target has unlocked the cluster");
+  if (await takesPart(target, move)) {
+    await advance(target, move, Step.ACTIVATE);
+    source.say("the target has unlocked the cluster");
+  }
   await advance(source, move, Step.FORGET);
 }
 

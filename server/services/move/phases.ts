@@ -15,6 +15,7 @@ import { retryOnConflict } from "../../../base/retry.ts";
 import type { Metadata } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import {
+  listResources,
   peekResource,
   putResource,
   removeResource,
@@ -39,6 +40,8 @@ import {
   ANNOTATION_IMPORT_IN_PROGRESS,
 } from "../../../resources/labels.ts";
 import { guardedAnnotations } from "../../api/cluster_lock.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 const DETACHING = { [ANNOTATION_CLUSTER_LOCKED]: "", [ANNOTATION_CLUSTER_DETACH]: "" };
 
@@ -143,5 +146,11 @@ export async function advanceMove(
     return await annotate(state, name, DETACHING, [ANNOTATION_IMPORT_IN_PROGRESS], "tearingDown");
   }
   if (step === Step.ACTIVATE) await activate(state, name);
+  if (peekResource(state, Cluster, name) === undefined) {
+    // Secrets outlive a deleted cluster, but these belong to the other server now.
+    for (const { metadata } of listResources(state, ConfigSecret, { [LABEL_CLUSTER]: name })) {
+      await removeResource(state, ConfigSecret, metadata.id);
+    }
+  }
   await removeResource(state, ClusterMove, name);
 }

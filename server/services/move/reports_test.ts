@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The reasons to refuse a move or a detach. @module */
+
+import assert from "node:assert/strict";
+import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MANAGED_BY_GITOPS,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE,
+  LABEL_WORKER_ROLE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { ClusterSite, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { reportDetach } from "../export/detach_report.ts";
+import { describeCluster } from "./contents.ts";
+import { requireOwnResources } from "./receive.ts";
+import { reportSending } from "./source_report.ts";
+import { findTargetBlockers } from "./target_report.ts";
+import { configure, emptyServer, IN_CLUSTER, MOVE, serverWithCluster, SPEC } from "./testing.ts";
+import { arrivalsOf, localSettingsOf } from "./translate.ts";
+
+type Change = (state: StateCore) => Promise<void>;
+/** A change, and the only blocker that it causes. */
+type Case = readonly [Change, RegExp];
+
+const OWN_ENDPOINT = { [SETTINGS.endpoint.key]: "https://k8s.example.org:6443" };
+
+function put<T extends ResourceType>(type: T, id: string, content: Content<T>): Change {
+  return (state) => putResource(state, type, { id, ...content });
+}
+
+function annotated(annotations: Record<string, string>): Change {
+  return put(Cluster, "c", { spec: SPEC, annotations: { ...OWN_ENDPOINT, ...annotations } });
+}
+
+function clusterOf(state: StateCore) {
+  const cluster = peekResource(state, Cluster, "c");
+  assert.ok(cluster);
+  return cluster;
+}
+
+async function assertBlockers(
+  cases: readonly Case[],
+  find: (change: Change) => Promise<readonly string[]>,
+) {
+  assert.deepEqual(await find(() => Promise.resolve()), []);
+  for (const [change, pattern] of cases) {
+    const blockers = await find(change);
+    assert.match(blockers.join(), pattern);
+    assert.equal(blockers.length, 1, blockers.join("\n"));
+  }
+}
+
+const COMMON: readonly Case[] = [
+  [
+    put(OngoingTask, "t", { spec: { title: "upgrade" }, labels: IN_CLUSTER }),
+    /in progress \(upgrade/,
+  ],
+  [put(ClusterMachineConfigStatus, "m", { spec: {} }), /not rolled out/],
+  [put(Link, "m", { spec: {}, labels: { [LABEL_INFRA_PROVIDER_ID]: "pve" } }), /provider "pve"/],
+  [annotated({ [ANNOTATION_MANAGED_BY_GITOPS]: "git source main" }), /remove the source/],
+  [
+    (state) =>
+      configure(state, {
+        machine: {
+          systemDiskEncryption: {
+            state: { provider: "luks2", keys: [{ slot: 0, kms: { endpoint: KMS_ENDPOINT } }] },
+          },
+        },
+      }),
+    /KMS/,
+  ],
+  [
+    (state) =>
+      configure(state, {
+        machine: { network: { kubespan: { enabled: true } } },
+        cluster: {
+          discovery: {
+            registries: { service: { endpoint: "http://[fdae:41e4:649b:9303::1]:8093" } },
+          },
+        },
+      }),
+    /KubeSpan/,
+  ],
+];
+
+Deno.test("the source names each reason why a cluster cannot move", () =>
+  assertBlockers([
+    ...COMMON,
+    [annotated({ [ANNOTATION_CLUSTER_LOCKED]: "" }), /cluster unlock c/],
+    [put(ClusterStatus, "c", { spec: {} }), /not ready/],
+    [put(Machine, "m", { spec: {} }), /^m: .*not connected/],
+    [put(DisruptionRequest, "m", { spec: {} }), /a drain or a reboot/],
+    [put(MachineSetNode, "worker", { spec: {}, labels: IN_CLUSTER }), /only control plane/],
+    [(state) => configure(state, {}, ""), /lacks the server's join URL/],
+  ], async (change) => {
+    const state = await serverWithCluster();
+    await change(state);
+    return (await reportSending(state, clusterOf(state))).blockers;
+  }));
+
+Deno.test("the server names each reason why a cluster cannot be detached", () =>
+  assertBlockers([
+    ...COMMON,
+    [put(Cluster, "c", { spec: SPEC }), /load balancer/],
+    [put(ClusterMove, "c", { spec: MOVE }), /is moving/],
+    [
+      (state) => configure(state, { machine: { time: { servers: ["source"] } } }),
+      /only time server/,
+    ],
+    [(state) => configure(state, { machine: { env: { URL: KMS_ENDPOINT } } }), /tunnel address/],
+  ], async (change) => {
+    const state = await serverWithCluster();
+    for (const each of [annotated({}), change]) await each(state);
+    const settings = { builtIn: ["source"], publicDiscovery: undefined, isOffline: true };
+    return (await reportDetach(state, clusterOf(state), settings)).blockers;
+  }));
+
+Deno.test("the target names each clash", async () => {
+  const source = await serverWithCluster();
+  await put(MachineClass, "big", { spec: { matchLabels: ["big"] } })(source);
+  await put(MachineSet, "pool", {
+    spec: { machineAllocation: { name: "big" } },
+    labels: { ...IN_CLUSTER, [LABEL_WORKER_ROLE]: "" },
+  })(source);
+  const cluster = describeCluster(source, "c", MOVE);
+  const find = (state: StateCore, sent = cluster, first = 10000) =>
+    findTargetBlockers(
+      {
+        state,
+        portRange: { first, last: 20000 },
+        decompressor: { decompress: (bytes) => bytes },
+      },
+      sent,
+      arrivalsOf(sent),
+    );
+  await assertBlockers([
+    [put(Cluster, "c", { spec: SPEC }), /already has a cluster "c"/],
+    [put(Link, "m", { spec: {} }), /UUID m/],
+    [put(MachineRevocation, "m", { spec: {} }), /revoked/],
+    [put(LoadBalancerConfig, "other", { spec: { bindPort: "10000" } }), /cluster "other" has/],
+    [put(MachineClass, "big", { spec: { matchLabels: ["small"] } }), /class "big" differs/],
+    [
+      put(ConfigPatch, "old", { spec: {}, labels: { [LABEL_MACHINE]: "m" } }),
+      /"old" on the target/,
+    ],
+    [(state) => removeResource(state, OfferedTalosVersion, SPEC.talosVersion), /not offered/],
+  ], async (change) => {
+    const state = await emptyServer();
+    await change(state);
+    return find(state);
+  });
+  assert.match(find(await emptyServer(), cluster, 10001).join(), /loadBalancer.portRange/);
+  assert.match(find(await emptyServer(), { ...cluster, serverVersion: "0.0.1" }).join(), /upgrade/);
+  assert.throws(() => requireOwnResources("other", arrivalsOf(cluster)), /of another one/);
+});
+
+Deno.test("a dry run sends no secret, and site settings get the target's revisions", async () => {
+  const [source, target] = [await serverWithCluster(), await emptyServer()];
+  await put(ConfigSecret, "c/a", { spec: { value: "hidden" }, labels: IN_CLUSTER })(source);
+  await put(SiteSecret, "1", { spec: { value: "password" } })(source);
+  await put(SiteRevision, "2", { spec: { proxy: { passwordRevision: "1" } } })(source);
+  await put(ClusterSite, "c", { spec: { revision: "2" } })(source);
+  const cluster = describeCluster(source, "c", MOVE);
+  assert.equal(cluster.resources.find(({ id }) => id === "c/a")?.spec.length, 0);
+  assert.match(localSettingsOf(target, cluster).blockers.join(), /site.proxy.password/);
+  await put(SiteSecret, "7", { spec: { value: "password" } })(target);
+  assert.match(localSettingsOf(target, cluster).site?.id ?? "", /^moved-/);
+  await put(SiteRevision, "8", { spec: { proxy: { passwordRevision: "7" } } })(target);
+  const { pinned, ...rest } = localSettingsOf(target, cluster);
+  assert.deepEqual([Object.values(pinned.annotations), rest], [["8"], { blockers: [] }]);
+});
