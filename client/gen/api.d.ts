@@ -39,6 +39,7 @@ export interface Resources {
   "clustermachinetalosversions": Schemas["ClusterMachineTalosVersions.omni.sidero.dev"];
   "clustermaintenances": Schemas["ClusterMaintenances.batuta.altlinux.org"];
   "clustermetrics": Schemas["ClusterMetrics.omni.sidero.dev"];
+  "clustermoves": Schemas["ClusterMoves.batuta.altlinux.org"];
   "clusterpermissions": Schemas["ClusterPermissions.omni.sidero.dev"];
   "clusterreleasestatuses": Schemas["ClusterReleaseStatuses.batuta.altlinux.org"];
   "clusterrepairstatuses": Schemas["ClusterRepairStatuses.batuta.altlinux.org"];
@@ -254,6 +255,11 @@ export interface Calls {
   "batuta.ChangeSetService/Owners": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.OwnersReply"] };
   "batuta.ChangeSetService/Plan": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.ChangePlan"] };
   "batuta.ClusterExportService/CheckDetach": { request: Schemas["batuta.ExportRequest"]; reply: Schemas["batuta.DetachReport"] };
+  "batuta.ClusterMoveService/Advance": { request: Schemas["batuta.AdvanceMoveRequest"]; reply: Schemas["batuta.AdvanceMoveReply"] };
+  "batuta.ClusterMoveService/Claim": { request: Schemas["batuta.MoveMachineRequest"]; reply: Schemas["batuta.ClaimMachineReply"] };
+  "batuta.ClusterMoveService/Receive": { request: Schemas["batuta.ReceiveClusterRequest"]; reply: Schemas["batuta.MoveReport"] };
+  "batuta.ClusterMoveService/Redirect": { request: Schemas["batuta.MoveMachineRequest"]; reply: Schemas["batuta.RedirectMachineReply"] };
+  "batuta.ClusterMoveService/Send": { request: Schemas["batuta.SendClusterRequest"]; reply: Schemas["batuta.SendClusterReply"] };
   "batuta.DiskEncryptionService/GetRecoveryKey": { request: Schemas["batuta.GetRecoveryKeyRequest"]; reply: Schemas["batuta.GetRecoveryKeyReply"] };
   "batuta.GitSourceService/Add": { request: Schemas["batuta.AddGitSourceRequest"]; reply: Schemas["batuta.AddGitSourceReply"] };
   "batuta.GitSourceService/List": { request: Schemas["batuta.ListGitSourcesRequest"]; reply: Schemas["batuta.ListGitSourcesReply"] };
@@ -391,6 +397,7 @@ export interface Schemas {
   "ClusterMachines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterMaintenances.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterMaintenanceSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMoves.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterMoveSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterPermissions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterPermissionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterReleaseStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterReleaseStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterRepairStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRepairStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -609,6 +616,8 @@ export interface Schemas {
   "batuta.AddNotificationTargetReply": { secret: string };
   "batuta.AddNotificationTargetRequest": { name: string; settings?: Schemas["batuta.NotificationSettings"]; credentials?: Schemas["batuta.NotificationCredentials"]; replace: boolean };
   "batuta.AddressUse": { kind: string; name: string; cluster: string; address: string; detail: string; served: boolean };
+  "batuta.AdvanceMoveReply": Record<string, never>;
+  "batuta.AdvanceMoveRequest": { cluster: string; moveId: string; step: "UNKNOWN" | "ABORT" | "RELEASE" | "ACTIVATE" | "FORGET" };
   "batuta.ApplyChangesReply": { plan?: Schemas["batuta.ChangePlan"]; written: number[]; failure?: Schemas["batuta.view.v1.Problem"] };
   "batuta.ApplyChangesRequest": { changes: Schemas["batuta.view.v1.Change"][]; force: boolean; fingerprint: string };
   "batuta.AutoRevert": { state: "PENDING" | "REVERTED" | "SKIPPED"; patch?: Schemas["batuta.SuspectPatch"]; machine: string; failure: string; reason: string; time?: string };
@@ -623,11 +632,13 @@ export interface Schemas {
   "batuta.ChangePlan": { preview?: Schemas["batuta.view.v1.PreviewReply"]; resources: Schemas["batuta.PlannedResource"][]; hostnames: Record<string, string>; fingerprint: string };
   "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[] };
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[] };
+  "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
   "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[] };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[] };
+  "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string };
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
@@ -751,6 +762,10 @@ export interface Schemas {
   "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string };
   "batuta.MaintenanceTaskStatusSpec": { request: string; step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED"; image: string; schematic: string; error: string; failures: number; retryAt?: string; installedInBoot: string };
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
+  "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string };
+  "batuta.MoveReport": { blockers: string[]; notes: string[] };
+  "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string };
+  "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
   "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number };
   "batuta.NotificationAlertSpec.Subject": { id: string; name: string; message: string };
   "batuta.NotificationCredentials": { url: string; secret: string };
@@ -772,6 +787,7 @@ export interface Schemas {
   "batuta.OwnersReply": { warnings: string[] };
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
+  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string> };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
@@ -782,6 +798,8 @@ export interface Schemas {
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
   "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string };
   "batuta.ReadChangeRequest": { number: string };
+  "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
+  "batuta.RedirectMachineReply": { trialMs: number; problem: string };
   "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean };
   "batuta.RemoveGitSourceReply": Record<string, never>;
   "batuta.RemoveGitSourceRequest": { name: string };
@@ -800,6 +818,8 @@ export interface Schemas {
   "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
+  "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
+  "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
   "batuta.ServerBackupRequestSpec": { request: string };
   "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
   "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };

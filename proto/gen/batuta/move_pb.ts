@@ -502,7 +502,7 @@ export enum AdvanceMoveRequest_Step {
   ACTIVATE = 3,
 
   /**
-   * Only deletes the record.
+   * Deletes the record, and the write-only secrets of a released cluster.
    *
    * @generated from enum value: FORGET = 4;
    */
