@@ -70,9 +70,7 @@ import { ClusterMachineIdentity } from "./cluster/cluster_machine_identity.ts";
 import { ClusterMachineStatus } from "./cluster/cluster_machine_status.ts";
 import { ClusterSecret } from "./cluster/cluster_secret.ts";
 import { ClusterStatus } from "./cluster/cluster_status.ts";
-import { ClusterMove } from "./cluster/cluster_move.ts";
-import { ClusterImportStatus } from "./cluster/cluster_import_status.ts";
-import { ImportedClusterSecret } from "./cluster/imported_cluster_secret.ts";
+import { HANDOVER_TYPES } from "./cluster/handover_catalogue.ts";
 import { ClusterTaint } from "./cluster/cluster_taint.ts";
 import { ClusterUUID } from "./cluster/cluster_uuid.ts";
 import { ControlPlaneStatus } from "./cluster/control_plane_status.ts";
@@ -226,9 +224,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   RotateTalosCA,
   ClusterStatus,
   ClusterTaint,
-  ClusterImportStatus,
-  ClusterMove,
-  ImportedClusterSecret,
+  ...HANDOVER_TYPES,
   ClusterUUID,
   ControlPlaneStatus,
   LoadBalancerConfig,

@@ -131,7 +131,7 @@ export function startControllers(
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
-  const { config, log, telemetry, cleanup, registry, fail } = context;
+  const { log, telemetry, cleanup, registry, fail } = context;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());
   const controllers = controllerCatalogue({

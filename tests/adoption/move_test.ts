@@ -39,12 +39,14 @@ import {
 } from "../support/emulated_cluster.ts";
 import {
   freeUdpPort,
+  kernelArgs,
   type ServerProcess,
   startServerProcess,
   within,
 } from "../support/server_process.ts";
 import { startProbe } from "./move_probe.ts";
 import { connectionOf, interrupt, move, untilMovable } from "../support/move_command.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 
 const DISRUPTIVE =
   /^(?:Bootstrap|Reset|Reboot|Shutdown|Etcd(?:Leave|Remove|Forfeit|Recover))|Upgrade|Install/;
@@ -79,6 +81,10 @@ async function define(server: ServerProcess, machines: readonly EmulatedMachine[
   await createResource(state, MachineSet, "one-pool", {
     labels: { ...labels, [LABEL_WORKER_ROLE]: "" },
     spec: { machineAllocation: { name: "any", machineCount: 1 } },
+  });
+  await createResource(state, ExtensionsConfiguration, "tools", {
+    labels,
+    spec: { extensions: ["siderolabs/iscsi-tools"] },
   });
   for (const machine of machines) machine.powerOn();
   for (const { uuid } of machines) await untilInventoried(state, uuid);
@@ -133,13 +139,18 @@ async function startSite(cleanup: AsyncDisposableStack) {
   );
   const b = cleanup.use(await startServerProcess({ settings }));
   const world = createWorld();
-  const start = () =>
+  const start = (query = "") =>
     cleanup.use(
-      startTestMachine(a, world, { pace: paceAt(100), bindAddress: "127.0.0.1", startsOff: true }),
+      startTestMachine(a, world, {
+        kernelArgs: kernelArgs(a.provisionPort, query),
+        pace: paceAt(100),
+        bindAddress: "127.0.0.1",
+        startsOff: true,
+      }),
     );
   const [first, second] = [start(), start()].sort((one, other) => one.uuid < other.uuid ? -1 : 1);
   assert.ok(first && second);
-  const worker = start();
+  const worker = start("&grpc_tunnel=true");
   const machines = [first, second, worker];
   await define(a, machines);
   await untilMovable(a, b);

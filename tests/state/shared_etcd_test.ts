@@ -134,8 +134,8 @@ Deno.test({
     };
     const [east, west] = await Promise.all([startPair(site, "east"), startPair(site, "west")]);
     const checkBoth = () => Promise.all([east.check(), west.check()]);
-    const stranger = await defineServer(site, "north", "/batuta/east")().ended;
-    assert.match(stranger.errors, /belongs to server .{1,2}east/);
+    const misconfigured = await defineServer(site, "north", "/batuta/east")().ended;
+    assert.match(misconfigured.errors, /belongs to server .{1,2}east/);
     const machine = startMachine({
       kernelArgs: kernelArgs(east.joinPort),
       bindAddress: "127.0.0.1",

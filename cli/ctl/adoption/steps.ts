@@ -28,7 +28,7 @@ import { verifyOnServer } from "./verify.ts";
 type Node = Adoption["machines"][number];
 
 /** Whether the cluster was managed by another server, whose load balancer is its endpoint. */
-function usesBalancer({ endpoint }: Adoption): boolean {
+export function usesBalancer({ endpoint }: Pick<Adoption, "endpoint">): boolean {
   return hostOf(endpoint) === SERVER_TUNNEL_ADDRESS;
 }
 

@@ -21,9 +21,8 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { createClient } from "../../../rpc/client.ts";
-import { isTunnelUrl } from "../../../talos/config/detach.ts";
 import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/server.ts";
-import { checkBalancer } from "../adoption/steps.ts";
+import { checkBalancer, usesBalancer } from "../adoption/steps.ts";
 import { verifyImport } from "../adoption/verify.ts";
 import { deleteAdoptionToken } from "../export/join_token.ts";
 import { groupsOf, type Move, switchMachines } from "./machines.ts";
@@ -105,7 +104,7 @@ async function handOver(servers: Servers, name: string): Promise<Move> {
   if (cluster.move === undefined) throw refusal(name, undefined);
   const move = { cluster: name, record: cluster.move };
   source.say("the cluster is stored on both servers, and locked");
-  if (isTunnelUrl(cluster.endpoint)) await checkBalancer(target, cluster);
+  if (usesBalancer(cluster)) await checkBalancer(target, cluster);
   const groups = groupsOf(move.record);
   await switchMachines(source, target, move, groups);
   // A secret may have changed meanwhile.
