@@ -24,6 +24,7 @@ import { createResource, listResources, TALOS_VERSION } from "../support/server_
 import { checkDashboard, HAS_PROMETHEUS } from "../support/prometheus.ts";
 import type { Bucket } from "../../backups/s3_client.ts";
 import { type BackupSite, hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const KEEP = { last: 2, daily: 0, weekly: 0, monthly: 0 };
 
@@ -207,8 +208,10 @@ Deno.test(
       "every query of the dashboard returns data (needs prometheus)": fillsDashboard,
       "a manual backup uses a follower, and a truncated one deletes no backup": backsUpByHand,
       "a restore continues after the server was killed": restoresInPlace,
-      "a new control plane starts from a backup": restoresByNewSet,
-      "one member of three is enough, and the others join when they return": recovers,
+      ...WITH_FULL_TIER && {
+        "a new control plane starts from a backup": restoresByNewSet,
+        "one member of three is enough, and the others join when they return": recovers,
+      },
     };
     for (const [name, step] of Object.entries(steps)) {
       const ignore = step === fillsDashboard && !HAS_PROMETHEUS;
