@@ -160,7 +160,7 @@ async function refusesBadInput(site: Site): Promise<void> {
       /certificate that expired on 2020-12-31/,
     ],
     [await talosconfigWith("os:operator", Date.now()), /needs the role os:admin.*has os:operator/],
-    [{ context: "other" }, /no context "other"; its contexts: home.lab/],
+    [{ talosContext: "other" }, /no context "other"; its contexts: home.lab/],
     [{ nodes: [`${address}, ${worker};x`] }, /must be a host name or an IP address/],
     [{ nodes: [address, worker, silent] }, new RegExp(`Cannot read all nodes.*\n  ${silent}: `)],
     [{ nodes: [address] }, /is a member, but not in --nodes/],
