@@ -3,7 +3,7 @@
 /** The interface of a migration step, and the write that most steps need. @module */
 
 import type { Awaitable } from "../../base/awaitable.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { Metadata, Resource, ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { type Content, decoded, draftOf, hasContent } from "../../cosi/typed.ts";
 
@@ -23,13 +23,16 @@ const BATCH = 256;
 /**
  * Replaces the content of each resource for which `convert` returns a different one, and counts
  * them. Versions and times stay, because controllers treat a new version as a change to act on.
+ *
+ * @param mayBeOld Spares every start the decoding of the other resources.
  */
 export async function rewrite<T extends ResourceType>(
   state: StateCore,
   type: T,
   convert: (resource: Resource<T>) => Awaitable<Content<T> | undefined>,
+  mayBeOld: (metadata: Metadata) => boolean = () => true,
 ): Promise<number> {
-  const stored = [...state.snapshot(type)];
+  const stored = state.snapshot(type).filter(({ metadata }) => mayBeOld(metadata));
   let count = 0;
   while (stored.length > 0) {
     const results = await Promise.allSettled(

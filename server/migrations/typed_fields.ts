@@ -47,6 +47,7 @@ type Conversions<T extends ResourceType> = Record<
 >;
 
 function convert<T extends ResourceType>(type: T, conversions: Conversions<T>): Migration["run"] {
+  const keys = Object.keys(conversions).map((name) => PREFIX + name);
   return (state) =>
     rewrite(state, type, ({ metadata, spec: stored }) => {
       const annotations = { ...metadata.annotations };
@@ -63,7 +64,7 @@ function convert<T extends ResourceType>(type: T, conversions: Conversions<T>): 
         });
       }
       return spec === stored ? undefined : { spec, annotations };
-    });
+    }, ({ annotations }) => keys.some((key) => key in annotations));
 }
 
 /** Finds an enum's value by its stored name. A guess could repeat a destructive call. */
