@@ -31,7 +31,7 @@ import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground, startReconcilers } from "./start/context.ts";
 import { startKms } from "./start/kms.ts";
-import { type Gateway, GATEWAY_TYPES, startGateway } from "./start/gateway.ts";
+import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { startMachineTokens } from "./start/machine_tokens.ts";
 import { processMetrics, startFleetMetrics } from "./start/fleet_metrics.ts";
@@ -237,6 +237,7 @@ async function startState(
   const start = async (state: StateCore): Promise<void> => {
     const key = isRestored || hasRestoreMarker(context) ? undefined : findPrivateKey(state);
     early = key && await startGateway(context, apiPort, state, key);
+    if (early !== undefined) await yieldToClients(context, state);
   };
   const state = await openState({
     store,

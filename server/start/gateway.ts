@@ -9,6 +9,7 @@
  */
 
 import type { AuditLog } from "../../access/audit/log.ts";
+import { systemClock } from "../../base/clock.ts";
 import type { Secret } from "../../base/redact.ts";
 import { planLinkPeer } from "../../controllers/link/link_peer.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
@@ -57,6 +58,8 @@ export const GATEWAY_TYPES: ReadonlySet<string> = new Set([
   User,
 ].map(({ type }) => type));
 
+const FIRST_REQUESTS_MS = 400;
+
 /** The running components. */
 export interface Gateway {
   readonly audit: AuditLog | undefined;
@@ -86,6 +89,16 @@ export async function startGateway(
     return { audit, tunnel, planes, proxy };
   } finally {
     server.cleanup.defer(() => stop.abort());
+  }
+}
+
+/**
+ * Leaves the CPU to the handshakes and the first requests for a moment. They need several turns of
+ * two threads, and the rest of the start would delay each turn.
+ */
+export async function yieldToClients({ signal }: Context, state: StateCore): Promise<void> {
+  if (state.snapshot(KubernetesToken).length > 0) {
+    await systemClock.sleep(FIRST_REQUESTS_MS, signal);
   }
 }
 
