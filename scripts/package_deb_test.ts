@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { SERVER_ENVIRONMENT } from "../base/environment.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
 Deno.test("every systemd unit keeps restarting after failures, except for an invalid configuration", () => {
@@ -19,5 +20,16 @@ Deno.test("every systemd unit keeps restarting after failures, except for an inv
       /^Restart=on-failure RestartSec=[1-9] RestartPreventExitStatus=2$/,
       file,
     );
+  }
+});
+
+Deno.test("the server's units have its runtime settings, so that its code cache stays valid", () => {
+  for (
+    const file of ["scripts/deb/batuta.service", "scripts/deb/postinst", "docs/install/packages.md"]
+  ) {
+    const text = Deno.readTextFileSync(join(ROOT, file));
+    for (const [name, value] of Object.entries(SERVER_ENVIRONMENT)) {
+      assert.match(text, new RegExp(`(?:Environment=| )${name}=${value}\\s`), file);
+    }
   }
 });

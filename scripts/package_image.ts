@@ -10,6 +10,7 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { SERVER_ENVIRONMENT } from "../base/environment.ts";
 import { VERSION } from "../base/version.ts";
 import { LINK_NAMES } from "../cli/run.ts";
 import { compile } from "./compile.ts";
@@ -31,6 +32,7 @@ const CONFIG = {
     `HOME=${HOME}`,
     `DENO_DIR=${HOME}/cache`,
     "DENO_TLS_CA_STORE=mozilla,system",
+    ...Object.entries(SERVER_ENVIRONMENT).map((pair) => pair.join("=")),
   ],
   WorkingDir: HOME,
   Volumes: { [HOME]: {} },
