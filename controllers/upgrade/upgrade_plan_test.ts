@@ -337,3 +337,11 @@ Deno.test("planMachineUpgrade() installs the working image again after a fallbac
     match(decide({ ...back, step: Step.NONE }, request), "wanted" in request ? /^CURRENT/ : /^DUE/);
   }
 });
+
+Deno.test("planMachineUpgrade() goes on to the target if a reinstalled image was unhealthy before", () => {
+  const reinstalled = { step: Step.RECOVER, needsReinstall: true };
+  const facts = { boot: "2", live: running(false), health: UNHEALTHY, nowMs: 10 * 60_000 };
+  const next = recordAfter({ ...reinstalled, unhealthyImage: OLD }, facts);
+  deepStrictEqual([next.step, next.needsReinstall], [Step.PREPARE_ETCD, false]);
+  strictEqual(recordAfter(reinstalled, facts).step, Step.RECOVER);
+});

@@ -254,7 +254,11 @@ function recover(
   if (health?.isPassed || !hasTarget && backMs > LOST_MS) {
     return end(hasTarget ? "" : describeFallback(installed, target), "readLogBefore");
   }
-  const isUndone = !isSameImage(record.target, wanted) && !isSameImage(installed, wanted) &&
+  // A reinstallation only repairs the boot entry, so an image that was unhealthy stays so.
+  const staysUnhealthy = record.needsReinstall && hasTarget &&
+    isSameImage(record.unhealthyImage, installed);
+  const isUndone = (staysUnhealthy || !isSameImage(record.target, wanted)) &&
+    !isSameImage(installed, wanted) &&
     facts.isDecided && !isLocked(facts.slotState);
   const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
   if (isUndone && backMs > READY_GRACE_MS && isSafe()) {
