@@ -150,6 +150,10 @@ async function compare(launcher: Launcher, clusters: number, rounds: number): Pr
     for (const release of BASELINE ? ["baseline", "current"] as const : ["current"] as const) {
       console.error(`${release}, round ${round} of ${rounds}`);
       await launcher.select(release);
+      // The first start of an executable compiles it, which inflates its memory and CPU time.
+      if (round === 1) {
+        await (await startServerProcess({ program: launcher.path }))[Symbol.asyncDispose]();
+      }
       await measure(launcher.path, clusters, (name, value, unit) => {
         const figure = figures.get(name) ?? { unit, baseline: [], current: [] };
         figure[release].push(value);
