@@ -77,7 +77,6 @@ export async function startProxyControl(options: ControlOptions): Promise<Runnin
   }
 }
 
-
 function callsOf(options: ControlOptions, { generation, track }: Invalidation): ControlCalls {
   const { admit, authorizer, audit, formerUrls, planes, log } = options;
   return {
