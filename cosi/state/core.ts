@@ -84,6 +84,8 @@ export interface StateCore extends State {
   openKindWatch(kind: Kind, options: OwnedWatch<WatchKindOptions>): Promise<Watcher>;
   /** Finishes the in-flight writes, ends all watches and closes the store. */
   close(): Promise<void>;
+  /** Whether another server may have taken over the store, so that reads may be stale. */
+  isFenced(): boolean;
 }
 
 /**
@@ -370,6 +372,10 @@ class Core implements StateCore {
       table.releaseIfUnused();
       throw error;
     }
+  }
+
+  isFenced(): boolean {
+    return this.#store.isFenced?.() ?? false;
   }
 
   async close(): Promise<void> {

@@ -71,6 +71,8 @@ export interface Store {
    * unknown, and the state must be reopened.
    */
   commit(batch: StoreBatch): Promise<void>;
+  /** Whether another server may have taken over the store. Absent if none can. */
+  isFenced?(): boolean;
   /** Erases overwritten data from the storage. */
   compact?(): Promise<void>;
   /** Waits for running commits and then releases the store. */
@@ -83,6 +85,7 @@ export function extendStore(inner: Store, own: Partial<Store>): Store {
     immediate: inner.immediate,
     ...(inner.batchLimits === undefined ? {} : { batchLimits: inner.batchLimits }),
     ...(inner.compact === undefined ? {} : { compact: inner.compact.bind(inner) }),
+    isFenced: () => inner.isFenced?.() ?? false,
     load: () => inner.load(),
     commit: (batch) => inner.commit(batch),
     close: () => inner.close(),

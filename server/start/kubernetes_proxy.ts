@@ -70,7 +70,11 @@ export async function startKubernetesProxy(
   );
   const openProxy = openerOf(context, apiPort, {
     runDataPath: (port) => runNextTo(tunnel, port),
-    admit: (id) => admitToken(authorizer, tokens, id),
+    admit: (id) => {
+      if (!state.isFenced()) return admitToken(authorizer, tokens, id);
+      // The new active server may have revoked the token.
+      throw new CodedError("unavailable", "This server is no longer the active server; try again");
+    },
     state,
     planes,
     audit,

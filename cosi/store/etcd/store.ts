@@ -189,6 +189,10 @@ class EtcdStore implements Store {
     for (const [key, kind] of kinds) this.#kinds.set(key, kind);
   }
 
+  isFenced(): boolean {
+    return this.#leadership.lost() !== undefined;
+  }
+
   #op(ref: Ref, resource: RawResource | undefined): Op {
     const key = this.#layout.resource(ref);
     if (resource === undefined) return remove(key);
