@@ -108,7 +108,8 @@ export async function startServer(
   const { mayDownload = false, isRestored = false, clock = createGuardedClock() } = options;
   await using cleanup = new AsyncDisposableStack();
   const stop = new AbortController();
-  signal?.addEventListener("abort", () => stop.abort(), { once: true });
+  const cancelStart = (): void => stop.abort();
+  signal?.addEventListener("abort", cancelStart, { once: true });
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
   const { caBundle } = config.outbound;
@@ -136,12 +137,14 @@ export async function startServer(
     cleanup,
   };
   try {
-    const ports = await startParts(context, isRestored);
+    const { finishCalls, ...ports } = await startParts(context, isRestored);
+    signal?.removeEventListener("abort", cancelStart);
     const running = cleanup.move();
     return {
       ...ports,
       failed: failure.promise,
       close: async () => {
+        await Promise.race([finishCalls(), failure.promise.catch(() => {})]);
         stop.abort();
         await running.disposeAsync();
       },
@@ -156,7 +159,7 @@ export async function startServer(
 async function startParts(
   context: Context,
   isRestored: boolean,
-): Promise<Omit<Server, "failed" | "close">> {
+): Promise<Omit<Server, "failed" | "close"> & Pick<ApiPort, "finishCalls">> {
   const { config, log } = context;
   for (const reason of config.notices) log.warn("configuration notice", { reason });
   const markActive = processMetrics(context.registry);
@@ -201,6 +204,7 @@ async function startParts(
     url: apiPort.url,
     uiUrl: apiPort.authorizer.mode === "exposed" ? undefined : `${apiPort.url}/ui/`,
     caPem: apiPort.caPem,
+    finishCalls: apiPort.finishCalls,
     adminLink,
     provisionPort,
     ntpPort,

@@ -25,6 +25,7 @@ import { type Admitter, createAuthorizingServer } from "../api/authorizing_serve
 import { headerOf } from "../api/browsers.ts";
 import { FormerUrls } from "../api/former_urls.ts";
 import { createHttpRoutes, textReply } from "../api/http.ts";
+import { type RunningCalls, trackRunningCalls } from "../api/running_calls.ts";
 import { createJsonApi } from "../json_api/gateway.ts";
 import { classifyHost } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -37,6 +38,9 @@ import { closeRpc, type Context, inBackground } from "./context.ts";
  * restart with an open stream is longer by this time, in ms.
  */
 const LAST_RESPONSES_MS = 250;
+
+/** The time for running calls at shutdown, in ms. The Kubernetes proxy still serves meanwhile. */
+const RUNNING_CALLS_MS = 1_000;
 
 /** What the port serves. */
 type Apis = Pick<RpcServerOptions, "services" | "divert" | "http">;
@@ -62,11 +66,13 @@ export interface ApiPort {
   setReason(reason: string): void;
   /** Replaces the startup placeholder with the real APIs, behind authorization. */
   handTo(apis: Apis): Promise<void>;
+  /** Refuses new calls and lets the running ones finish, while their changes are still audited. */
+  finishCalls(): Promise<void>;
 }
 
 /** Opens the port. At shutdown it is closed with the RPC server that currently serves it. */
 export async function openApiPort(context: Context): Promise<ApiPort> {
-  const { config, log, observer, cleanup } = context;
+  const { config, log, cleanup } = context;
   const { host: hostname, port } = config.api.bindAddress;
   let opened: Promise<ApiCertificate> | undefined;
   const certificate = () => opened ??= openApiCertificate(context);
@@ -87,12 +93,13 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   // buffer.
   const limits = { reservedBufferBytes: enabled ? withLimits().maxTotalBufferBytes / 2 : 0 };
   const { decompress } = context.decompressor;
+  const calls = trackRunningCalls(context.observer);
   const serverOf = (apis: Apis, whyNotServing?: () => string): RpcServer =>
-    createAuthorizingServer(watched(authorizer, formerUrls), {
+    createAuthorizingServer(watched(authorizer, formerUrls, calls), {
       ...apis,
       gateway: createJsonApi({ services: apis.services, origins, decompress, log, whyNotServing }),
       log,
-      observer,
+      observer: calls.observer,
       limits,
     });
   let reason = "starting";
@@ -110,6 +117,7 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
     setReason: (text) => {
       reason = text;
     },
+    finishCalls: () => calls.finish(RUNNING_CALLS_MS),
     handTo: async (apis) => {
       const before = current;
       current = serverOf(apis);
@@ -120,12 +128,13 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   };
 }
 
-/** Adds the recording of clients and the redirect of browsers that call a former URL. */
-function watched(authorizer: Authorizer, formerUrls: FormerUrls): Admitter {
+/** Adds the refusal at shutdown, and the recording and redirect of clients that call a former URL. */
+function watched(authorizer: Authorizer, formerUrls: FormerUrls, calls: RunningCalls): Admitter {
   return {
     origins: authorizer.origins,
     redirectOf: (request) => formerUrls.redirectOf(request),
     admit(caller, isStream) {
+      if (!("method" in caller)) calls.admit();
       const admitted = authorizer.admit(caller, isStream);
       const url = formerUrls.urlOfCaller(caller);
       if (url === undefined || (methodRequirement(caller.path) ?? "nothing") === "nothing") {
