@@ -63,13 +63,6 @@ interface Declaration<
    */
   readonly isEager?: boolean;
   /**
-   * Whether a reconcile is skipped if no field that the last one read has changed. It is never
-   * skipped after an action, a failure or `retryAfterMs`, or for `listen` or a resync. True by
-   * default only without `gather`. With `gather`, set it if every plan that the time or an external
-   * system can outdate has `retryAfterMs`.
-   */
-  readonly skipsUnchanged?: boolean;
-  /**
    * Called at startup. Calls `wake` for each item whose `outside` inputs change, until the signal
    * aborts.
    */
@@ -188,7 +181,6 @@ export function defineController<
     concurrency: rest.concurrency ?? DEFAULT_CONCURRENCY,
     keepsPrimary: rest.keepsPrimary ?? true,
     plansTeardown: rest.plansTeardown ?? false,
-    skipsUnchanged: rest.skipsUnchanged ?? rest.gather === undefined,
     isEager: rest.isEager ?? type.ephemeral,
     actTimeoutMs: rest.actTimeoutMs ?? ACT_TIMEOUT_MS,
   } as DerivingController;

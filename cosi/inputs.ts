@@ -15,7 +15,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { andThen, type Awaitable } from "../base/awaitable.ts";
-import { FieldIndex, untracked } from "../base/field_tracking.ts";
 import type { CallOptions } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import type { Metadata, Resource, ResourceType } from "./resource.ts";
@@ -214,23 +213,6 @@ export function derived<I extends Inputs<Labelled>, V>(
     mapped: mappedOf(inputs),
     read: (primary, reader) =>
       andThen(readInputs(inputs, primary, reader), (facts) => derive(facts, primary)),
-  };
-}
-
-/**
- * The same input, but only a change of its value prevents a skip (`skipsUnchanged`). For a fact that
- * is cheap to compute from a small part of a busy resource. The value must be plain data.
- */
-export function byValue<T extends ResourceType, V extends object>(
-  { mapped, read }: Input<T, V>,
-): Input<T, V> {
-  const fields = new FieldIndex();
-  return {
-    mapped,
-    read: ({ metadata: { id, labels } }, reader) => {
-      const readWith = read.bind(undefined, { metadata: { id, labels: untracked(labels) } });
-      return reader.compute?.(fields, readWith) ?? readWith(reader);
-    },
   };
 }
 

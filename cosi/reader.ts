@@ -3,7 +3,6 @@
 /** The typed interface through which a controller reads its input resources. @module */
 
 import type { Awaitable } from "../base/awaitable.ts";
-import type { FieldIndex } from "../base/field_tracking.ts";
 import type { Resource, ResourceType } from "./resource.ts";
 import type { LabelTerm } from "./state/label_query.ts";
 import type { StateView } from "./typed.ts";
@@ -27,11 +26,6 @@ export interface Reader<in T extends ResourceType> {
   readonly [readable]?: (type: T) => void;
   /** Synchronous access to the same types, if the state is in this process. */
   readonly view?: StateView;
-  /** Present while the engine records reads. Records a computed value instead of its sources. */
-  readonly compute?: <V extends object>(
-    fields: FieldIndex,
-    read: (reader: Reader<ResourceType>) => Awaitable<V>,
-  ) => Awaitable<V>;
   /** The resource, or `undefined` when there is none. */
   find<U extends T>(type: U, id: string): Awaitable<Resource<U> | undefined>;
   /** The resource; throws `notFound` when there is none. */

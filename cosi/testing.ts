@@ -118,7 +118,6 @@ class EngineHarness implements Harness {
     const runtime = startRuntime({
       // Use a short backoff, because tests wait for retries but do not test their timing.
       backoff: { initialMs: 2, maximumMs: 100 },
-      verifiesSkips: true,
       onFatal: (error) => void (this.#fatal ??= error),
       ...options,
       state: wrap?.(state) ?? state,

@@ -14,7 +14,6 @@ import type { Awaitable } from "../base/awaitable.ts";
 import { isSameBytes } from "../base/bytes.ts";
 import { systemClock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
-import { untracked } from "../base/field_tracking.ts";
 import {
   type Kind,
   type Metadata,
@@ -54,11 +53,8 @@ export function draftOf<T extends ResourceType>(
   metadata: Metadata,
   { spec, labels = metadata.labels, annotations = metadata.annotations }: Content<T>,
 ): ResourceDraft {
-  return {
-    metadata: { ...metadata, labels: untracked(labels), annotations: untracked(annotations) },
-    protoSpec: toBinary(schema, create(schema, untracked(spec))),
-    yamlSpec: "",
-  };
+  const protoSpec = toBinary(schema, create(schema, spec));
+  return { metadata: { ...metadata, labels, annotations }, protoSpec, yamlSpec: "" };
 }
 
 /** Decodes a stored resource with the schema of its type. */

@@ -96,7 +96,6 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
     output: MachineSetAllocation,
     // Two sets must not allocate the same machine.
     concurrency: 1,
-    skipsUnchanged: true,
     gather: async (set, reader, { inputs, signal }) => {
       const facts = await gatherAllocationFacts(set, inputs, reader, ports);
       const hasEtcd = facts.hasEtcd && isControlPlane(set.metadata) &&

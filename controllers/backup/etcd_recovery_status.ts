@@ -79,7 +79,6 @@ export function etcdRecoveryStatusController(ports: BackupPorts): Controller {
     inputs: INPUTS,
     output: EtcdRecoveryStatus,
     actTimeoutMs: TRANSFER_MS,
-    skipsUnchanged: true,
     gather: ({ metadata }, reader, options) => gather(ports, metadata.id, reader, options),
     plan: planEtcdRecoveryStatus,
     act: (cluster, action, options) => act(ports, cluster, action, options),

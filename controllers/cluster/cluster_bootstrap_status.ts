@@ -26,8 +26,6 @@ import {
   many,
   one,
   type ReaderOf,
-  readInputs,
-  unread,
 } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -64,11 +62,9 @@ import {
 } from "../backup/survey.ts";
 import { OPERATOR_TIMEOUT_MS } from "../etcd/overdue.ts";
 
-const SESSIONS = many(TalosSessionStatus, LABEL_CLUSTER);
-
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
-  sessions: unread(SESSIONS),
+  sessions: many(TalosSessionStatus, LABEL_CLUSTER),
   current: one(ClusterBootstrapStatus),
   machines: many(ClusterMachine, LABEL_CLUSTER),
   targets: MACHINE_SOURCES,
@@ -114,7 +110,6 @@ export function clusterBootstrapStatusController(
     output: ClusterBootstrapStatus,
     plansTeardown: true,
     actTimeoutMs: TRANSFER_MS,
-    skipsUnchanged: true,
     gather: async (cluster, reader, options) => ({
       ...await gatherReady(talos, cluster, reader, options),
       nowMs: clock.nowMs(),
@@ -158,16 +153,15 @@ async function gatherReady(
   reader: ReaderOf<typeof INPUTS>,
   options: GatherOptions<typeof INPUTS>,
 ): Promise<Pick<BootstrapFacts, "ready" | "workers" | "isCalledOff">> {
-  const { controlPlanes, backup, current } = options.inputs;
+  const { controlPlanes, sessions, backup, current } = options.inputs;
+  const reached = new Set(
+    sessions.filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
+  );
   const ready: TalosTarget[] = [];
   let isCalledOff = false;
   if (current?.spec.bootstrapped || metadata.phase !== "running") {
     return { ready, workers: [], isCalledOff };
   }
-  const { sessions } = await readInputs({ sessions: SESSIONS }, { metadata }, reader);
-  const reached = new Set(
-    sessions.filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
-  );
   for (const controlPlane of controlPlanes) {
     const { id } = controlPlane.metadata;
     const machine = reached.has(id) ? await reader.find(Machine, id) : undefined;

@@ -102,7 +102,6 @@ export function clusterMachineStatusController(
     keepsPrimary: false,
     // A restart ends every session, and with it the evidence of etcd's health.
     isEager: true,
-    skipsUnchanged: true,
     // Talos is ready while it has no static pod at all, so a control plane's API server is asked.
     gather: async ({ metadata: { labels } }, reader, { inputs, signal }) => {
       const { live, current, machine } = inputs;

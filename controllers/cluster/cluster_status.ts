@@ -74,7 +74,6 @@ export function clusterStatusController(
     inputs: { ...INPUTS, imported: one(ClusterImportStatus), detach: unread(group(DETACH_INPUTS)) },
     output: ClusterStatus,
     plansTeardown: true,
-    skipsUnchanged: true,
     gather: async (cluster, reader) => ({
       parts: cluster.metadata.phase === "running"
         ? []

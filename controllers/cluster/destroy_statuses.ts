@@ -53,7 +53,6 @@ function destroyStatusController(
     inputs: { statuses: unread(many(ClusterMachineStatus, label)) },
     plansTeardown: true,
     keepsPrimary: false,
-    skipsUnchanged: true,
     gather: async ({ metadata: { id, phase } }, reader) => ({
       machines: phase === "running"
         ? undefined

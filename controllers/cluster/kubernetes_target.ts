@@ -7,7 +7,6 @@
  */
 
 import { Secret } from "../../base/redact.ts";
-import { untracked } from "../../base/field_tracking.ts";
 import { lookup, type ReaderOf } from "../../cosi/inputs.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
@@ -28,11 +27,11 @@ export async function findKubernetesTarget(
   const secret = await reader.find(ClusterSecret, cluster);
   const endpoints = (await reader.find(LoadBalancerConfig, cluster))?.spec.endpoints ?? [];
   if (secret === undefined || endpoints.length === 0) return undefined;
-  let trust = TRUST.get(untracked(secret.metadata));
+  let trust = TRUST.get(secret.metadata);
   if (trust === undefined) {
     const { certs: { k8s: { crt, key } }, accepted } = bundleOfSecrets(secret.spec);
     trust = { authority: { crt, key: new Secret(key) }, accepted: accepted?.k8s };
-    TRUST.set(untracked(secret.metadata), trust);
+    TRUST.set(secret.metadata, trust);
   }
   return { cluster, endpoints, ...trust };
 }

@@ -113,7 +113,6 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
     inputs: INPUTS,
     output: ClusterDisruptions,
     keepsPrimary: false,
-    skipsUnchanged: true,
     gather: async (cluster, reader, { inputs, signal }) => {
       const { id } = cluster.metadata;
       const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);

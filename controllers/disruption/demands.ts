@@ -7,7 +7,7 @@
  * @module
  */
 
-import { byValue, derived, type FactsOf, one, parent } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, one, parent } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
@@ -32,14 +32,7 @@ export const DEMAND_INPUTS = {
   setNode: one(MachineSetNode),
   config: one(ClusterMachineConfigStatus),
   upgrade: one(MachineUpgrade),
-  slots: byValue(derived(
-    { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },
-    ({ ofSet }, { metadata: { id } }) => ({
-      repair: ofSet?.spec.slots.find((slot) =>
-        slot.machine === id && slot.purpose === REPAIR_PURPOSE
-      ),
-    }),
-  )),
+  slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
   request: one(DisruptionRequest),
   isConnected: derived({ own: one(Machine) }, ({ own }) => own?.spec.connected === true),
   boot: BOOT,
@@ -70,7 +63,9 @@ const WIPE_REQUEST_MS = 60_000;
 export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (machine.metadata.phase !== "running") return ofRemoval(facts);
-  const { repair } = facts.slots;
+  const repair = facts.slots?.spec.slots.find((slot) =>
+    slot.machine === machine.metadata.id && slot.purpose === REPAIR_PURPOSE
+  );
   const ticket = facts.config?.spec.disruptionTicket;
   const request = findRequest(machine, facts)?.spec;
   return [

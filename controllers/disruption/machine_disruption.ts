@@ -123,7 +123,6 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
     // A removal starts its disruption in the teardown, and keeps the machine until it is done.
     joinsTeardown: true,
     concurrency: CONCURRENCY,
-    skipsUnchanged: true,
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;
       if (reboots.get(id) !== inputs.boot) reboots.delete(id);

@@ -77,7 +77,6 @@ export function etcdRosterController(ports: AuditPorts): Controller {
     output: EtcdRoster,
     // Each reconcile calls every control plane, and their statuses change often during a rollout.
     debounceMs: 1_000,
-    skipsUnchanged: true,
     gather: async (set, reader, { inputs, signal }) => ({
       audit: isControlPlane(set.metadata) && inputs.bootstrap?.spec.bootstrapped === true
         ? await gatherAudit(set, reader, ports, signal)

@@ -68,7 +68,6 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
     primary: ClusterMachine,
     inputs: INPUTS,
     output: HealthGateFailure,
-    skipsUnchanged: true,
     gather: async ({ metadata: { id } }, reader, { inputs, signal }) => {
       const { status, target, live, boot, slotState } = inputs;
       const tolerated = slotState.slot?.tolerated ?? [];

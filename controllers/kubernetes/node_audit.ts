@@ -66,7 +66,6 @@ export function nodeAuditController({ clock, watches, kubernetes }: {
       nowMs: outside(() => clock.nowMs()),
     },
     output: KubernetesNodeAuditResult,
-    skipsUnchanged: true,
     gather: async ({ metadata }, reader) => ({
       target: await findKubernetesTarget(metadata.id, reader),
     }),

@@ -73,8 +73,6 @@ export function machineStatusController(): Controller {
     output: MachineStatus,
     // A joining machine changes six times a second, and every version is sent to all clients.
     debounceMs: 1_000,
-    // Most triggers change the output, and a burst of joins would hold many read sets.
-    skipsUnchanged: false,
     plan: planMachineStatus,
   });
 }

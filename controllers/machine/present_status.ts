@@ -11,30 +11,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { derived, type Found, group, one, quiet } from "../../cosi/inputs.ts";
-import type { SpecOf } from "../../cosi/resource.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
 
 const { disks, systemDisks, extensions, versions } = COPY_INPUTS;
-
-type Spec = SpecOf<typeof MachineStatus>;
-
-/** A spread would count as a read of the two fields that change at each reconnect. */
-function copyOf(spec: Spec): Spec {
-  const copy: Record<string, unknown> = {
-    $typeName: spec.$typeName,
-    get connected() {
-      return spec.connected;
-    },
-    get lastError() {
-      return spec.lastError;
-    },
-  };
-  for (const { localName } of MachineStatus.schema.members) {
-    if (!(localName in copy)) copy[localName] = spec[localName as keyof Spec];
-  }
-  return copy as Spec;
-}
 
 /** The status of the machine with the primary's ID. */
 export const PRESENT_STATUS = derived({
@@ -47,8 +27,7 @@ export const PRESENT_STATUS = derived({
     hardware: { blockdevices: blockDevicesOf(copies) },
     ...schematicOf(copies),
   });
-  const spec = copyOf(status.spec);
-  spec.talosVersion = talosVersion;
+  const spec = { ...status.spec, talosVersion };
   if (hardware) {
     spec.hardware = { ...spec.hardware ?? hardware, blockdevices: hardware.blockdevices };
   }

@@ -61,7 +61,6 @@ export function machineRequestSetController(): Controller {
     inputs: INPUTS,
     output: MachineRequestSet,
     plansTeardown: true,
-    skipsUnchanged: true,
     gather: async ({ metadata: { id, phase } }, reader, { inputs: { current, machineClass } }) => {
       const isWanted = phase === "running" && machineClass?.spec.autoProvision !== undefined;
       if (isWanted || !current?.metadata.owner) return { hasMachines: false };

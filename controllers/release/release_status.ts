@@ -89,7 +89,6 @@ export function releaseStatusController({ clock, changes }: ReleasePorts): Contr
       preconditions: unread(group(PRECONDITIONS)),
     },
     output: ClusterReleaseStatus,
-    skipsUnchanged: true,
     gather: async (cluster, reader, { inputs: { current, nowMs } }) => {
       const read = releaseDelayOf(cluster.metadata) === undefined
         ? undefined

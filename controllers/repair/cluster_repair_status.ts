@@ -36,7 +36,6 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
     primary: ClusterMaintenance,
     inputs: { cluster: unread(group(REPAIR_INPUTS)) },
     output: ClusterRepairStatus,
-    skipsUnchanged: true,
     gather: async (maintenance, reader, { signal }) => ({
       found: maintenance.spec.repair &&
         await gatherRepairFacts(maintenance, reader, { gate, signal }),

@@ -39,7 +39,6 @@ export function clusterRiskStatusController(
     inputs: { ...INPUTS, pending },
     output: ClusterRiskStatus,
     debounceMs: 200,
-    skipsUnchanged: true,
     gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
     plan: (_cluster, facts) => planClusterRiskStatus(facts),
     act: (_cluster, ids, { signal }) => teardown.tearDown(RiskAcknowledgement, ids, { signal }),

@@ -58,7 +58,6 @@ export function machineVolumeStatusController(
     inputs: INPUTS,
     output: MachineVolumeStatus,
     keepsPrimary: false,
-    skipsUnchanged: true,
     gather: async (_machine, _reader, { inputs, signal }) => ({
       observation: await observe(talos, inputs, signal),
     }),

@@ -4,7 +4,6 @@
 
 import { createHash } from "node:crypto";
 import { codeOf } from "../../base/errors.ts";
-import { untracked } from "../../base/field_tracking.ts";
 import { listedNames } from "../../base/words.ts";
 import { derived, many } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
@@ -45,9 +44,9 @@ const parsed = new WeakMap<ManifestGroup["spec"], readonly ObjectName[]>();
 
 function declaredBy(group: ManifestGroup, textOf: TextOf): readonly ObjectName[] {
   if (group.metadata.phase !== "running") return [];
-  const names = parsed.get(untracked(group.spec)) ?? parseManifests(textOf(group))
+  const names = parsed.get(group.spec) ?? parseManifests(textOf(group))
     .map(({ group, kind, namespace, name }) => ({ group, kind, namespace, name }));
-  parsed.set(untracked(group.spec), names);
+  parsed.set(group.spec, names);
   return names;
 }
 

@@ -71,7 +71,6 @@ export function machineSetSlotsController(
     primary: MachineSet,
     inputs: INPUTS,
     output: MachineSetSlots,
-    skipsUnchanged: true,
     gather: async (set, reader, { inputs, signal }) => {
       granted.delete(set.metadata.id);
       const facts = await gatherSlotFacts(set, inputs, reader, clock);

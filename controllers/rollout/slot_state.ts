@@ -11,7 +11,7 @@
  */
 
 import type { Reason } from "../../base/reason.ts";
-import { byValue, derived, type Found, type Input, one, parent, quiet } from "../../cosi/inputs.ts";
+import { derived, type Found, type Input, one, parent, quiet } from "../../cosi/inputs.ts";
 import type { Metadata, SpecOf } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
@@ -66,7 +66,7 @@ export type SlotFields = Pick<SpecOf<SlotUser>, "slotRequest" | "returnedSlot" |
 
 /** The input for one purpose, whose slots are requested and returned in `statusType`. */
 export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurpose) {
-  return byValue(derived({
+  return derived({
     cluster: parent(Cluster, LABEL_CLUSTER),
     ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
     node: one(MachineSetNode),
@@ -95,7 +95,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       machineLock: machineLockOf(node?.metadata),
       restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
     };
-  }));
+  });
 }
 
 /**

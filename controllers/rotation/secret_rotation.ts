@@ -91,7 +91,6 @@ export function secretRotationController(
     primary: Cluster,
     inputs: INPUTS,
     output: SecretRotation,
-    skipsUnchanged: true,
     gather: async (cluster, reader, options) => {
       const rotation = rotationOf(options.inputs.current);
       const blockers = rotation === undefined

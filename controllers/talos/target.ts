@@ -19,7 +19,6 @@ import {
   readInputs,
   unread,
 } from "../../cosi/inputs.ts";
-import { untracked } from "../../base/field_tracking.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Secret } from "../../base/redact.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -83,8 +82,7 @@ export function targetOf(
 const CREDENTIALS = new WeakMap<object, TalosCredentials>();
 
 /** Decodes the credentials of a cluster. */
-export function credentialsOf(config: Resource<typeof TalosConfig>): TalosCredentials {
-  const spec = untracked(config.spec);
+export function credentialsOf({ spec }: Resource<typeof TalosConfig>): TalosCredentials {
   const credentials = CREDENTIALS.get(spec) ??
     { ca: fromBase64(spec.ca), crt: fromBase64(spec.crt), key: new Secret(fromBase64(spec.key)) };
   CREDENTIALS.set(spec, credentials);

@@ -111,7 +111,6 @@ export function machineUpgradeController(
     output: MachineUpgrade,
     concurrency: CONCURRENCY,
     actTimeoutMs: ACT_TIMEOUT_MS,
-    skipsUnchanged: true,
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;
       const willReboot = inputs.live !== undefined &&

@@ -3,7 +3,7 @@
 /** What a ConfigVerification means to the controller that applies the configuration. @module */
 
 import type { Reason } from "../../base/reason.ts";
-import { byValue, derived, one, quiet } from "../../cosi/inputs.ts";
+import { derived, one, quiet } from "../../cosi/inputs.ts";
 import {
   type ConfigVerificationSpec,
   ConfigVerificationSpec_Phase as Phase,
@@ -35,7 +35,7 @@ export interface Admission {
 }
 
 /** The input of the controller that applies configurations. */
-export const ADMISSION = byValue(derived({
+export const ADMISSION = derived({
   config: one(ClusterMachineConfig),
   applied: one(ClusterMachineConfigStatus),
   current: one(ConfigVerification),
@@ -64,7 +64,7 @@ export const ADMISSION = byValue(derived({
     lookups: lookupsOf(spec),
     ...unverifiedOf(spec),
   };
-}));
+});
 
 function unverifiedOf({ reason, probes }: ConfigVerificationSpec): Admission {
   return { unverified: reason || "the probes have not run yet", hasFailed: probes.some(hasFailed) };

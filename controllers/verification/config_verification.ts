@@ -109,7 +109,6 @@ export function configVerificationController(ports: VerificationPorts): Controll
     primary: ClusterMachine,
     inputs: INPUTS,
     output: ConfigVerification,
-    skipsUnchanged: true,
     gather: async (machine, reader, options) => {
       const isNeeded = progressOf(options.inputs).isNeeded;
       if (!isNeeded) runs.delete(machine.metadata.id);

@@ -23,7 +23,7 @@ import type { ItemResult } from "./item.ts";
 import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
 import type { Slicer } from "../../base/slicer.ts";
-import { createReaderFactory } from "./state_reader.ts";
+import { createReader } from "./state_reader.ts";
 import type { StartupOptions } from "./startup.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
@@ -46,7 +46,6 @@ export interface RunShared {
   readonly slicer: Slicer;
   readonly waits: WaitRegistry;
   readonly backoff: BackoffBounds;
-  readonly verifiesSkips: boolean;
   readonly signal: AbortSignal;
   readonly onFatal: (error: unknown) => void;
 }
@@ -191,9 +190,9 @@ export class ControllerRun {
     this.#queue.add(id, later);
   }
 
-  /** Keeps the first cause, unless the new one forbids a skip. */
+  /** Keeps the first cause. */
   #noteCause(key: string, cause: Cause): void {
-    if (typeof cause === "string" || !this.#causes.has(key)) this.#causes.set(key, cause);
+    if (!this.#causes.has(key)) this.#causes.set(key, cause);
   }
 
   #takeCause(key: string): Cause {
@@ -238,8 +237,6 @@ export class ControllerRun {
     const { metrics, signal } = this.#shared;
     this.#conflicted.delete(id);
     const cause = this.#takeCause(id);
-    const isUnchanged = typeof cause !== "string" && this.#work.isUnchanged?.(id, signal);
-    if (isUnchanged && await isUnchanged) return void metrics.countSkip(this.name);
     metrics.countWakeup(this.name);
     metrics.countCause(this.name, typeof cause === "string" ? cause : cause.type);
     metrics.observeQueueDepth(this.name, this.#queue.depth);
@@ -251,7 +248,7 @@ export class ControllerRun {
       const result = await this.#shared.tracer.span(
         "reconcile",
         attributes,
-        () => this.#work.reconcile(id, signal, cause === "resync"),
+        () => this.#work.reconcile(id, signal),
       );
       this.#succeeded(id, result);
       observe(result.waiting === undefined ? "done" : "waiting");
@@ -341,22 +338,21 @@ function createWork(controller: Controller, shared: RunShared): Work {
   const onWrite = (): void => metrics.countWrite(name);
   const types = controller.mapped.map(({ type }) => type);
   if (controller.shape !== "collector") types.push(controller.primary);
-  const readerOf = createReaderFactory({ state, controller: name, types, onRead });
+  const reader = createReader({ state, controller: name, types, onRead });
   const writer = new StateWriter({ state, name, onWrite });
   const outputs = new Outputs({ state, writer, name, declaration: controller.output, onRead });
   return controller.shape === "collector"
     ? createCollectorWork({
       ...shared,
       controller,
-      reader: readerOf(),
+      reader,
       outputs,
       onCrash: () => metrics.countCrash(name),
     })
     : createTransformWork({
       controller,
       state,
-      readerOf,
-      onWrongSkip: shared.verifiesSkips ? shared.onFatal : undefined,
+      reader,
       writer,
       outputs,
       timers,

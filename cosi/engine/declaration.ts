@@ -33,7 +33,6 @@ export interface DerivingController {
   readonly keepsPrimary: boolean;
   readonly plansTeardown: boolean;
   readonly joinsTeardown?: boolean;
-  readonly skipsUnchanged: boolean;
   readonly isEager: boolean;
   readonly actTimeoutMs: number;
   readonly debounceMs?: number | undefined;

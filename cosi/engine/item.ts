@@ -25,8 +25,6 @@ import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
 import { BrokenInvariant } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
-import type { ReadRecorder, ReadSet } from "./read_set.ts";
-import type { ReaderFactory } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
@@ -42,11 +40,11 @@ export interface ItemResult {
   readonly retryAfterMs?: number;
 }
 
-/** The dependencies of a {@linkcode Run}. */
+/** The dependencies of an {@linkcode Item}. */
 export interface ItemOptions {
   readonly controller: DerivingController;
   readonly state: State;
-  readonly readerOf: ReaderFactory;
+  readonly reader: Reader<ResourceType>;
   readonly writer: StateWriter;
   readonly outputs: Outputs;
   readonly timers: TimerQueue;
@@ -54,8 +52,6 @@ export interface ItemOptions {
   readonly onRead: () => void;
   /** Called when a call to an external system starts for an item. */
   readonly onCall: (id: string, call: "act" | "finalize") => void;
-  /** If present, each skip is verified by planning again. */
-  readonly onWrongSkip: ((error: Error) => void) | undefined;
 }
 
 type AnyPlan = Plan<ResourceType, unknown> | PlanMany<ResourceType, unknown>;
@@ -64,64 +60,43 @@ type AnyWrite = Write<ResourceType, unknown> | WriteMany<ResourceType, unknown>;
 const DONE: ItemResult = {};
 const NONE: ReadonlySet<string> = new Set();
 
-/** What a reconcile has read, and what it left in the state. */
-export interface Outcome {
-  readonly reads: ReadSet;
-  /** The number of outputs; absent if the plan left them alone. */
-  readonly outputs: number | undefined;
-  /** The resources that must have the controller's finalizer. */
-  readonly held: readonly Ref[];
-  /** Nothing of the item is left, so the deletion of its primary needs no reconcile. */
-  readonly isReleased: boolean;
-  /** Kept only if skips are verified. */
-  readonly plan: AnyPlan | undefined;
+/** Reconciles the items of one controller. */
+export class Item {
+  readonly #options: ItemOptions;
+
+  constructor(options: ItemOptions) {
+    this.#options = options;
+  }
+
+  /** Moves one item toward its desired state. */
+  async reconcile(id: string, signal: AbortSignal): Promise<ItemResult> {
+    const { controller, timers } = this.#options;
+    const deadline = new Deadline({ timers, timeoutMs: controller.actTimeoutMs, signal });
+    try {
+      return await new Run(this.#options, id, deadline).reconcile();
+    } finally {
+      deadline.release();
+    }
+  }
 }
 
 /** One reconcile of one item. */
-export class Run {
+class Run {
   readonly #options: ItemOptions;
   readonly #id: string;
   readonly #deadline: Deadline;
-  readonly #recorder: ReadRecorder | undefined;
-  readonly #reader: Reader<ResourceType>;
-  #held: readonly Ref[] = [];
-  #isReleased = false;
-  #outputs: number | undefined;
-  #planned: AnyPlan | undefined;
 
-  constructor(options: ItemOptions, id: string, signal: AbortSignal, recorder?: ReadRecorder) {
-    const { controller, timers, readerOf } = options;
+  constructor(options: ItemOptions, id: string, deadline: Deadline) {
     this.#options = options;
     this.#id = id;
-    this.#deadline = new Deadline({ timers, timeoutMs: controller.actTimeoutMs, signal });
-    this.#recorder = recorder;
-    this.#reader = readerOf(recorder);
-  }
-
-  close(): void {
-    this.#deadline.release();
-  }
-
-  /** The outcome, if the reconcile depended only on its reads and is complete. */
-  outcome(): Outcome | undefined {
-    const reads = this.#recorder?.finish();
-    const plan = this.#options.onWrongSkip && this.#planned;
-    return reads &&
-      { reads, outputs: this.#outputs, held: this.#held, isReleased: this.#isReleased, plan };
-  }
-
-  /** Plans without acting or writing. */
-  async dryRun(): Promise<AnyPlan> {
-    const primary = await this.#reader.get(this.#options.controller.primary, this.#id);
-    return this.#plan(primary, await this.#gather(primary));
+    this.#deadline = deadline;
   }
 
   async reconcile(): Promise<ItemResult> {
     const { controller } = this.#options;
     const raw = await this.#find(controller.primary);
-    const read = this.#recorder?.add(controller.primary, this.#id, raw);
     if (raw === undefined) return await this.#sweep();
-    const primary = read?.decode(controller.primary, raw) ?? decoded(controller.primary, raw);
+    const primary = decoded(controller.primary, raw);
     const isHeld = raw.metadata.finalizers.includes(controller.name);
     const inputs = controller.mapped.some(({ held }) => held) ? await this.#heldInputs() : [];
     const isJoining = controller.joinsTeardown === true && raw.metadata.phase === "tearingDown";
@@ -129,10 +104,9 @@ export class Run {
       // Without the finalizer, the primary may be deleted at any moment, so no new work starts.
       const mayPlan = controller.plansTeardown && (isHeld || isJoining || !controller.keepsPrimary);
       if (!mayPlan) return await this.#release(raw, primary);
-      if (isHeld) this.#held = [raw.metadata];
     }
     const facts = await this.#gather(primary);
-    const plan = this.#planned = this.#plan(primary, facts);
+    const plan = this.#plan(primary, facts);
     switch (plan.kind) {
       case "wait":
         return waitingFor(plan);
@@ -152,8 +126,7 @@ export class Run {
   async #sweep(): Promise<ItemResult> {
     const { outputs } = this.#options;
     const remaining = await outputs.removeAll(this.#id);
-    if (remaining.length > 0) return this.#blockedBy(remaining);
-    this.#outputs = 0;
+    if (remaining.length > 0) return blockedBy(remaining);
     await this.#letGoInputs();
     return DONE;
   }
@@ -161,8 +134,7 @@ export class Run {
   async #release(raw: RawResource, primary: Resource<ResourceType>): Promise<ItemResult> {
     const { controller, outputs, writer } = this.#options;
     const remaining = await outputs.removeAll(this.#id);
-    if (remaining.length > 0) return this.#blockedBy(remaining);
-    this.#outputs = 0;
+    if (remaining.length > 0) return blockedBy(remaining);
     // Without the finalizer, `act` has never run, so there is nothing to undo.
     const mustFinalize = raw.metadata.finalizers.includes(controller.name);
     if (mustFinalize && controller.finalize !== undefined) {
@@ -178,7 +150,6 @@ export class Run {
     }
     await this.#letGoInputs();
     if (mustFinalize) await writer.removeFinalizer(raw);
-    this.#isReleased = raw.metadata.phase !== "running";
     return DONE;
   }
 
@@ -200,7 +171,7 @@ export class Run {
         throw new BrokenInvariant(`Controller "${controller.name}" plans an action but has no act`);
       }
       // Do not act while a desired output is still being deleted: the two would be inconsistent.
-      if ([...desired.keys()].some((id) => blocked.has(id))) return this.#blockedBy(remaining);
+      if ([...desired.keys()].some((id) => blocked.has(id))) return blockedBy(remaining);
       const { signal } = this.#deadline;
       const result = await this.#call(
         "act",
@@ -209,8 +180,7 @@ export class Run {
       observed = result as Record<string, unknown> | undefined;
     }
     await this.#writeAll(desired, stored, blocked, observed);
-    if (remaining.length > 0) return this.#blockedBy(remaining);
-    this.#outputs = desired.size;
+    if (remaining.length > 0) return blockedBy(remaining);
     const { waiting, blockers, retryAfterMs } = plan;
     return {
       ...(blockers === undefined ? {} : { blockers }),
@@ -246,22 +216,16 @@ export class Run {
     return new Map([[id, plan]]);
   }
 
-  #blockedBy(remaining: readonly RawResource[]): ItemResult {
-    this.#recorder?.invalidate();
-    return blockedBy(remaining);
-  }
-
   /** Traces and reports a call to an external system. */
   #call<T>(name: "act" | "finalize", call: () => Promise<T>): Promise<T> {
     const { controller, tracer, onCall } = this.#options;
-    this.#recorder?.invalidate();
     onCall(this.#id, name);
     return tracer.span(name, { controller: controller.name, id: this.#id }, call);
   }
 
   async #gather(primary: Resource<ResourceType>): Promise<object> {
-    const { controller } = this.#options;
-    const [reader, deadline] = [this.#reader, this.#deadline];
+    const { controller, reader } = this.#options;
+    const deadline = this.#deadline;
     const inputs = await readInputs(controller.inputs, primary, reader);
     if (controller.gather === undefined) return inputs;
     // The signal is created lazily, because most controllers do not use it.
@@ -293,9 +257,8 @@ export class Run {
     const { controller, writer } = this.#options;
     for (const resource of resources) {
       const { phase, finalizers } = resource.metadata;
-      if (phase !== "running") continue;
-      this.#held = this.#held.concat(resource.metadata);
-      if (!finalizers.includes(controller.name)) await writer.addFinalizer(resource);
+      if (phase !== "running" || finalizers.includes(controller.name)) continue;
+      await writer.addFinalizer(resource);
     }
   }
 
@@ -310,7 +273,6 @@ export class Run {
     for (const { type, held } of this.#options.controller.mapped) {
       if (!held) continue;
       const input = await this.#find(type);
-      this.#recorder?.add(type, this.#id, input);
       if (input !== undefined) inputs.push(input);
     }
     return inputs;

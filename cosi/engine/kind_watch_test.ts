@@ -96,6 +96,19 @@ Deno.test("an internal error of the engine is passed to onFatal", async () => {
   strictEqual(fatal.length, 1);
 });
 
+Deno.test("a reconcile is counted under the kind that has changed", async () => {
+  const causes: string[] = [];
+  await using harness = startHarness(copy, {
+    metrics: { ...noMetrics, countCause: (_controller, cause) => void causes.push(cause) },
+  });
+  await harness.create(Source, "a", {});
+  await harness.settled();
+  causes.length = 0;
+  await harness.update(Source, "a", { connected: true });
+  await harness.settled();
+  strictEqual(causes.join(), Source.type);
+});
+
 Deno.test("watchKind() rejects when a subscriber throws, instead of watching again", async () => {
   await using harness = startHarness(copy);
   const { namespace, type } = Source;

@@ -14,8 +14,6 @@ export interface EngineMetrics {
   countWakeup(controller: string): void;
   /** `batuta_controller_triggers_total`: reconciles begun, by what queued them. */
   countCause(controller: string, cause: string): void;
-  /** `batuta_controller_skips_total`: reconciles skipped, because their inputs were unchanged. */
-  countSkip(controller: string): void;
   /** `batuta_controller_reads_total`: reads of the state. */
   countRead(controller: string): void;
   /** `batuta_controller_writes_total`: writes to the state that succeeded. */
@@ -34,7 +32,6 @@ export const noMetrics: EngineMetrics = {
   countCrash: () => {},
   countWakeup: () => {},
   countCause: () => {},
-  countSkip: () => {},
   countRead: () => {},
   countWrite: () => {},
   observeQueueDepth: () => {},

@@ -56,8 +56,6 @@ export interface RuntimeOptions {
   readonly stopMs?: number;
   /** How long controllers may run before they yield to the event loop, in milliseconds. */
   readonly sliceMs?: number;
-  /** For tests: plans each skipped reconcile anyway, and calls `onFatal` if the plan is new. */
-  readonly verifiesSkips?: boolean;
   /**
    * Called after an internal error of the engine. The process must exit, because the engine's state
    * is unknown. By default, the error is thrown as an uncaught exception.
@@ -171,7 +169,6 @@ function createShared(
     slicer: new Slicer({ sliceMs: options.sliceMs ?? SLICE_MS, between: nextTimerTick }),
     waits: new WaitRegistry(onWaitChanged),
     backoff: options.backoff ?? BACKOFF,
-    verifiesSkips: options.verifiesSkips ?? false,
     signal,
     onFatal: options.onFatal ?? throwUncaught,
   };

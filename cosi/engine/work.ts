@@ -7,16 +7,13 @@
  * @module
  */
 
-import type { Awaitable } from "../../base/awaitable.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { ItemResult } from "./item.ts";
 
 /** The part of a running controller that depends on its kind: transform, effect or collector. */
 export interface Work {
   /** Moves one item toward its desired state. */
-  reconcile(id: string, signal: AbortSignal, isResync: boolean): Promise<ItemResult>;
-  /** Whether a reconcile would repeat the last one, and so change nothing. Must not reject. */
-  isUnchanged?(id: string, signal: AbortSignal): Awaitable<boolean>;
+  reconcile(id: string, signal: AbortSignal): Promise<ItemResult>;
   /** The IDs of all items. */
   allIds(): Promise<Iterable<string>>;
   /** The IDs of the items that carry a label with a value. */

@@ -42,7 +42,6 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     "Internal errors in controllers: violated invariants and failed streams",
   );
   const wakeups = counter("wakeups", "Reconciles started");
-  const skips = counter("skips", "Reconciles skipped because no field that they read had changed");
   const triggers = new Counter({
     registers,
     name: "batuta_controller_triggers_total",
@@ -69,7 +68,6 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     countCrash: crashes,
     countWakeup: wakeups,
     countCause: (controller, cause) => triggers.inc({ controller, cause }),
-    countSkip: skips,
     countRead: reads,
     countWrite: writes,
     observeQueueDepth: (controller, count) => depth.observe({ controller }, count),

@@ -39,11 +39,11 @@ export function totalOf(counts: Counts, name: string, controller?: string): numb
 export function describeCounts(counts: Counts, clusters: number): string {
   const each = (count: number): string => (count / clusters).toFixed(0);
   const rows = ranked(counts, "wakeups{").slice(0, CONTROLLERS_SHOWN).map(([controller]) => {
-    const numbers = ["wakeups", "skips", "writes"]
+    const numbers = ["wakeups", "writes"]
       .map((name) => each(totalOf(counts, name, controller)).padStart(10));
     const causes = ranked(counts, `triggers{controller="${controller}"`).slice(0, CAUSES_SHOWN)
       .map(([cause, count]) => `${cause.replace(".omni.sidero.dev", "")} ${each(count)}`);
     return `${numbers.join("")}  ${controller}  ${causes.join(", ")}`;
   });
-  return ["reconciles   skipped    writes  controller and causes", ...rows].join("\n");
+  return ["reconciles    writes  controller and causes", ...rows].join("\n");
 }

@@ -188,7 +188,6 @@ class Departures {
       if (this.#isDead) throw new CodedError("unavailable", "The process is dead");
     };
     this.#runtime = startRuntime({
-      verifiesSkips: true,
       state: faultyState(this.#open, { before: fail, after: fail }),
       controllers: [clusterMachineConfigStatusController(this.#ports())],
       destroys: [ClusterMachine],

@@ -220,7 +220,6 @@ export class Fleet {
     };
     const state = this.#connect();
     this.#runtime = startRuntime({
-      verifiesSkips: true,
       state,
       destroys: [DisruptionRequest],
       controllers: [

@@ -112,7 +112,6 @@ class Life {
     const pullImage = (_: unknown, image: string) =>
       image.endsWith(".9") ? Promise.reject(new Error("not found")) : Promise.resolve();
     return startRuntime({
-      verifiesSkips: true,
       state,
       controllers: [
         kubernetesRolloutController({

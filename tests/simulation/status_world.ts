@@ -98,7 +98,6 @@ export class StatusWorld {
   start(): void {
     const teardown = { tearDown: () => Promise.resolve() };
     this.#runtime ??= startRuntime({
-      verifiesSkips: true,
       state: this.#state,
       controllers: [
         clusterMachineStatusController({ clock: this.clock, kubernetes: HEALTHY_KUBERNETES }),

@@ -81,7 +81,6 @@ export class World {
     this.#isDead = false;
     const faultRate = (): number => this.faultRate;
     this.#runtime = startRuntime({
-      verifiesSkips: true,
       state: this.#connect(),
       controllers: simulatedControllers(this.device, this.chance, faultRate),
       destroys: USER_TYPES,

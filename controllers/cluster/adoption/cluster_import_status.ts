@@ -91,7 +91,6 @@ export function clusterImportStatusController(ports: ImportPorts): Controller {
     primary: Cluster,
     inputs: INPUTS,
     output: ClusterImportStatus,
-    skipsUnchanged: true,
     gather: async (cluster, reader, { inputs, signal }) => {
       const installers = inputs.current?.spec.installers ?? {};
       if (!isImporting(cluster.metadata)) return { report: undefined, learned: {}, installers };

@@ -160,7 +160,6 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     inputs: INPUTS,
     output: ClusterMachineConfigStatus,
     plansTeardown: true,
-    skipsUnchanged: true,
     gather: async (machine, reader, options) => ({
       stage: options.inputs.live?.stage,
       running: machine.metadata.phase !== "running" ? undefined : await readRunningConfig(

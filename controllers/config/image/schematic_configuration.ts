@@ -116,7 +116,6 @@ export function schematicConfigurationController(
     primary: ClusterMachine,
     inputs: CHANGE_INPUTS,
     output: SchematicConfiguration,
-    skipsUnchanged: true,
     gather: async (_machine, _reader, { inputs, signal }) => {
       const { image, site } = inputs;
       // An offline server has only the schematics of its bundles.

@@ -101,7 +101,6 @@ export function machineInstallationController(
     output: MachineInstallation,
     concurrency: CONCURRENCY,
     actTimeoutMs: ACT_TIMEOUT_MS,
-    skipsUnchanged: true,
     gather: async (machine, reader, { inputs, signal }) => ({
       imageHold: await checkImage(machine, inputs.live, reader, signal),
     }),

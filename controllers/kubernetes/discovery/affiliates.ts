@@ -68,7 +68,6 @@ export function affiliatesController(
       nowMs: outside(() => clock.nowMs()),
     },
     output: ClusterAffiliates,
-    skipsUnchanged: true,
     gather: async (session, reader, { inputs: { cluster } }) => ({
       // The machines of a detached cluster still need their entries.
       present: isDetaching(cluster?.metadata) || discovery.origins.length === 0

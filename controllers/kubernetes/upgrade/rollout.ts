@@ -92,7 +92,6 @@ export function kubernetesRolloutController(
     primary: Cluster,
     inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
     output: KubernetesRollout,
-    skipsUnchanged: true,
     gather: async (cluster, reader, { inputs: { current, nowMs }, signal }) => {
       const { metadata: { id }, spec } = cluster;
       const before = current?.spec ?? await firstRollout(cluster, reader);

@@ -6,7 +6,6 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { applyPatch, parsePatch, reversePatch } from "diff";
 import type { Reason } from "../../../base/reason.ts";
-import { untracked } from "../../../base/field_tracking.ts";
 import {
   type Found,
   group,
@@ -75,8 +74,7 @@ function isConfigured(status: Status | undefined): status is Status {
 /** The cache by text is too small for a cluster whose machines all differ. */
 const APPLIED = new WeakMap<Status["spec"], ConfigSummary>();
 
-function appliedOf(status: Status): ConfigSummary {
-  const spec = untracked(status.spec);
+function appliedOf({ spec }: Status): ConfigSummary {
   const summary = APPLIED.get(spec) ?? summarizeRedacted(spec.redactedCurrentMachineConfig);
   APPLIED.set(spec, summary);
   return summary;

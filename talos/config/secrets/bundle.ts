@@ -10,7 +10,6 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
-import { untracked } from "../../../base/field_tracking.ts";
 import { bundleProblems } from "./bundle_check.ts";
 import { type Contract, since } from "../contract.ts";
 import { formatErrors } from "../error_list.ts";
@@ -62,8 +61,7 @@ export const CA_KINDS = {
 const BUNDLES = new WeakMap<ClusterSecretsSpec, Bundle>();
 
 /** The bundle in the spec of a ClusterSecrets resource, with its additionally trusted CAs. */
-export function bundleOfSecrets(secrets: ClusterSecretsSpec): Bundle {
-  const spec = untracked(secrets);
+export function bundleOfSecrets(spec: ClusterSecretsSpec): Bundle {
   // Cached, because this is called for each machine of the cluster and parsing checks every key.
   const bundle = BUNDLES.get(spec) ?? readSecrets(spec);
   BUNDLES.set(spec, bundle);

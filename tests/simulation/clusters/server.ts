@@ -90,7 +90,6 @@ export function startSimulatedServer(site: Site, extras: ServerExtras = {}): Sim
     watchKind: (kind, options) => site.state.watchKind(kind, options),
   };
   const runtime = startRuntime({
-    verifiesSkips: true,
     state,
     controllers: controllersOf(state, site.connect(fail), site, extras),
     destroys: [Cluster, MachineSet, MachineSetNode, NodeForceDestroyRequest, ConfigPatch, Link],

@@ -158,7 +158,6 @@ export class World {
     };
     const whileAlive = () => this.#callsLeft < 0 ? Promise.reject(LOST) : Promise.resolve();
     const runtime = startRuntime({
-      verifiesSkips: true,
       state: faultyState(state, { before: whileAlive, after: whileAlive }),
       controllers: [
         machineJoinConfigController(),

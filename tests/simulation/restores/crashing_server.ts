@@ -119,7 +119,6 @@ export class CrashingServer {
       if (this.#isDead || /create|update|destroy/i.test(verb)) this.#mayDie();
     };
     this.#runtime = startRuntime({
-      verifiesSkips: true,
       state: faultyState(this.state, { before: occasion, after: occasion }),
       controllers: this.controllers,
       clock: this.clock,
