@@ -28,6 +28,9 @@ export type Built = Map<string, string | Uint8Array>;
 /** The first build on a host fetches the bundler and the libraries. */
 const BUNDLE_TIMEOUT_MS = 600_000;
 
+/** The bundler keeps such an import, and the page then fails when it loads that script. */
+const BUILTIN_IMPORT = /\b(?:from|import)"(node:[\w/]+)"/;
+
 const cancellation = new AbortController();
 
 /** Bundles a module for browsers and returns the text of each output file. */
@@ -58,7 +61,16 @@ export async function bundleForBrowser(
     // Entry points in different folders keep their folders.
     const names = readdirSync(folder, { recursive: true, encoding: "utf8" })
       .filter((name) => Deno.statSync(join(folder, name)).isFile).sort();
-    return new Map(names.map((name) => [name, Deno.readTextFileSync(join(folder, name))]));
+    const files = new Map(names.map((name) => [name, Deno.readTextFileSync(join(folder, name))]));
+    for (const [name, text] of files) {
+      const builtin = BUILTIN_IMPORT.exec(text)?.[1];
+      if (builtin === undefined) continue;
+      throw new Error(
+        `Cannot bundle "${entry}": ${name} imports "${builtin}", which browsers lack. ` +
+          `Find the importer with "deno info ${entry}"`,
+      );
+    }
+    return files;
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
