@@ -764,7 +764,7 @@ export interface Schemas {
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
   "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string };
   "batuta.MoveReport": { blockers: string[]; notes: string[] };
-  "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string };
+  "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string; safeguards: string[] };
   "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
   "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number };
   "batuta.NotificationAlertSpec.Subject": { id: string; name: string; message: string };
@@ -787,7 +787,7 @@ export interface Schemas {
   "batuta.OwnersReply": { warnings: string[] };
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
-  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string> };
+  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string> };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
