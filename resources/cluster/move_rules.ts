@@ -64,7 +64,7 @@ function ownersOf(
 export function refuseIfMoving(
   owners: readonly Owners[],
   refuse: Refuse,
-  { find }: RuleContext,
+  { find }: Pick<RuleContext, "find">,
 ): void {
   const name = owners.flatMap((
     { cluster, machine },

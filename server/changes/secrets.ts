@@ -16,6 +16,7 @@ import {
 } from "../../cosi/typed.ts";
 import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
 import { PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
+import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   clusterOfScope,
@@ -104,6 +105,16 @@ export function checkNames({ cluster, name }: Named): void {
   }
 }
 
+/** Throws while the cluster moves between servers, because the move would lose the change. */
+export function requireNotMoving(state: StateView, named: Named): void {
+  refuseIfMoving([named], (subject, rule) => {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot change secret "${named.name}": ${subject} ${rule}`,
+    );
+  }, { find: (type, id) => peekResource(state, type, id) });
+}
+
 /** The value that a request gives the secret. */
 function valueOf(request: Request, stored: Secret | undefined): string {
   const { cluster, name, value, restoreVersion } = request;
@@ -139,6 +150,7 @@ export function nextVersionOf(state: StateView, request: Request): RawResource |
     : stored?.spec.cas ?? [];
   const spec = nextSecretSpec(stored, value, cas);
   if (spec === undefined) return undefined;
+  requireNotMoving(state, request);
   const siblings = state.snapshot(ConfigSecret, selectionOf({ [LABEL_CLUSTER]: cluster }));
   if (!stored && siblings.length >= MAX_PER_CLUSTER) {
     throw new CodedError(

@@ -31,6 +31,7 @@ import {
   type Named,
   nextVersionOf,
   recordSecret,
+  requireNotMoving,
   storeSecret,
 } from "../../changes/secrets.ts";
 import { requesterOf } from "../../view/preview/trial.ts";
@@ -87,6 +88,7 @@ export function createSecretService(options: SecretServiceOptions): Service {
       const action = `Cannot delete ${describeSecret(request)}`;
       const stored = state.peek(ref);
       if (!stored) throw new CodedError("notFound", `${action}: it does not exist`);
+      requireNotMoving(state, request);
       const users = usersOf(state, request);
       if (users.length > 0) {
         throw new CodedError(
