@@ -20,6 +20,8 @@ export interface ClusterSources extends ImageSources {
   readonly credentialsRevision: number;
   /** The factory before a move. It may be the only one that knows a machine's schematic. */
   readonly formerFactory?: string;
+  /** The cluster came from a server with another factory or installer, and keeps those. */
+  readonly isFromOtherServer?: true;
 }
 
 type Annotated = { readonly metadata: Pick<Metadata, "annotations"> } | undefined;
@@ -40,7 +42,7 @@ export function sourcesOf(
 
 /** Whether a cluster already uses the server's sources. */
 export function isSameSources(pinned: ClusterSources, offered: ClusterSources): boolean {
-  const { formerFactory: _, ...own } = pinned;
+  const { formerFactory: _, isFromOtherServer: __, ...own } = pinned;
   return formatSources(own) === formatSources(offered);
 }
 
@@ -72,7 +74,8 @@ export function decideSources(
   }
   // Without `distribution`, the two `imageFactory` keys apply to all clusters. Credentials must not
   // follow to another factory.
-  return pinned.distribution === "" && offered.distribution === "" && !pinned.credentialsRevision
+  return pinned.distribution === "" && offered.distribution === "" && !pinned.credentialsRevision &&
+      !pinned.isFromOtherServer
     ? { ...pinned, factory: offered.factory, installerImage: offered.installerImage }
     : pinned;
 }

@@ -115,7 +115,7 @@ async function snapshot({ state }: ServerProcess, machines: readonly EmulatedMac
       bootId,
       meta: [...meta],
       calls: [...calls].filter(([name]) => DISRUPTIVE.test(name)),
-      config: config?.replace(/^(?:#|apiUrl:| +image: .*installer).*\n/gm, ""),
+      config: config?.replace(/^(?:#|apiUrl:).*\n/gm, ""),
     })),
   };
 }

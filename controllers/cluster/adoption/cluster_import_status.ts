@@ -16,6 +16,7 @@ import {
   lookup,
   many,
   one,
+  quiet,
   type ReaderOf,
   readInputs,
   unread,
@@ -26,6 +27,7 @@ import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
 import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
@@ -71,6 +73,8 @@ const INPUTS = {
   secrets: one(ClusterSecret),
   imported: one(ImportedClusterSecret),
   current: one(ClusterImportStatus),
+  /** Written before the Cluster. */
+  move: quiet(one(ClusterMove)),
   /** Both CAs were rotated, and no rotation is in progress. */
   isRotated: derived({ rotation: one(SecretRotation) }, ({ rotation }) => {
     const { started = {}, rotationStep } = rotation?.spec ?? {};
@@ -92,7 +96,10 @@ export function clusterImportStatusController(ports: ImportPorts): Controller {
     inputs: INPUTS,
     output: ClusterImportStatus,
     gather: async (cluster, reader, { inputs, signal }) => {
-      const installers = inputs.current?.spec.installers ?? {};
+      const installers = {
+        ...inputs.current?.spec.installers,
+        ...inputs.move?.spec.pinned?.installers,
+      };
       if (!isImporting(cluster.metadata)) return { report: undefined, learned: {}, installers };
       const reported = await readInputs(REPORT_INPUTS, cluster, reader);
       const report = reportImport(reported);

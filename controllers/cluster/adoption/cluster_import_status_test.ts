@@ -7,6 +7,7 @@ import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
@@ -91,4 +92,15 @@ Deno.test("an imported cluster is tainted until both CAs have been rotated", asy
   strictEqual(await isTaintedWith(both, RotationStep.DROP), true);
   strictEqual(await isTaintedWith(both), false);
   strictEqual(await isTaintedWith(both, RotationStep.DROP), false);
+});
+
+Deno.test("a moved cluster keeps the installers from before its adoption", async () => {
+  await using harness = start();
+  await harness.create(ClusterMove, "c", { pinned: { installers: { m: "example.org/own:v1" } } });
+  await harness.create(Cluster, "c", {}, IMPORTING);
+  await harness.settled();
+  await harness.destroy(ClusterMove, "c");
+  await harness.settled();
+  const { spec } = await harness.eventually(ClusterImportStatus, "c");
+  deepStrictEqual({ ...spec.installers }, { m: "example.org/own:v1" });
 });

@@ -17,6 +17,7 @@ import {
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -32,6 +33,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import {
   ClusterSite,
   factorySecretId,
@@ -39,6 +41,7 @@ import {
   siteRevisionOf,
   SiteSecret,
 } from "../../../resources/site/site.ts";
+import { safeguardsOf } from "./server_defaults.ts";
 
 /** The types that move, in the order in which the target writes them. */
 export const MOVED_TYPES: readonly ResourceType[] = [
@@ -50,6 +53,8 @@ export const MOVED_TYPES: readonly ResourceType[] = [
   ...DEFINITION.label,
   // Without it, one-time manifests and Helm hooks would run again, and nothing would be pruned.
   KubernetesManifestGroupStatus,
+  // Without it, a release channel would install a release again that a user has rolled back.
+  ClusterReleaseStatus,
   // A machine keeps its tunnel address, so its certificates stay and no service restarts. The Link
   // comes after the MachineSetNode, or a machine class could allocate the machine.
   Link,
@@ -67,7 +72,7 @@ export function resourcesOf(state: StateView, name: string): RawResource[] {
   const labelled = [...DEFINITION.label, ConfigSecret, KubernetesManifestGroupStatus];
   const found = MOVED_TYPES.flatMap((type) => {
     if (!labelled.includes(type)) {
-      const ids = DEFINITION.id.includes(type)
+      const ids = DEFINITION.id.includes(type) || type === ClusterReleaseStatus
         ? [name]
         : type === MachineClass
         ? classes
@@ -111,15 +116,15 @@ export function describeCluster(
   const version = peekResource(state, ClusterConfigVersion, name);
   const site = siteOf(state, name);
   const withheld = secrets ? [] : MOVED_TYPES.filter(({ access }) => access === "hidden");
-  const pinned = create(
-    PinnedSettingsSchema,
-    version && {
+  const pinned = create(PinnedSettingsSchema, {
+    installers: peekResource(state, ClusterImportStatus, name)?.spec.installers ?? {},
+    ...version && {
       contract: version.spec.version,
       initialContract: version.spec.initialVersion,
       allowsEmbeddedDiscovery: version.spec.allowsEmbeddedDiscovery,
       annotations: version.metadata.annotations,
     },
-  );
+  });
   return create(MovedClusterSchema, {
     name,
     move: { ...move, phase: Phase.RECEIVING, pinned },
@@ -132,6 +137,7 @@ export function describeCluster(
     ),
     endpoint: endpointOf(state, name),
     secrets,
+    safeguards: safeguardsOf(state, name),
     ...site && { site: toBinary(SiteRevision.schema, site) },
     proxyPasswordSha256: hashOfSiteSecret(state, site?.proxy?.passwordRevision ?? ""),
     factoryCredentialsSha256: hashOfSiteSecret(

@@ -33,6 +33,7 @@ import { JoinTokenUsage } from "../../../resources/link/join_token_usage.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { guardedAnnotations } from "../../api/cluster_lock.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { resourcesOf } from "./contents.ts";
@@ -43,6 +44,7 @@ import type { Arrival } from "./translate.ts";
 const OWNERS: ReadonlyMap<string, string> = new Map([
   [NodeUniqueToken.type, "link.NodeTokenController"],
   [KubernetesManifestGroupStatus.type, "kubernetes.ManifestGroupStatusController"],
+  [ClusterReleaseStatus.type, "release.ClusterReleaseStatusController"],
 ]);
 
 /** Throws unless the resources are those of the named cluster. */
@@ -138,10 +140,10 @@ export async function storeCluster(
   for (const arrival of arrivals) {
     const { type, resource: { metadata } } = arrival;
     const { id } = metadata;
-    // A secret can change on the source during the move.
+    // A write of a secret may have been in flight, and the controller may create its status first.
     const isReplaced = type === MachineAssignment
       ? peekResource(state, Link, id) === undefined
-      : type === ConfigSecret || isMachineSetting(arrival);
+      : type === ConfigSecret || type === ClusterReleaseStatus || isMachineSetting(arrival);
     if (state.peek(metadata) !== undefined && !isReplaced) continue;
     if (type === Link) await putResource(state, JoinTokenUsage, { id, spec: { tokenId } });
     if (type === NodeUniqueToken) await untilMachineExists(state, id, signal);

@@ -8,8 +8,11 @@ import type { ResourceType } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
 import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { decideSources, formatSources } from "../../../resources/cluster/image_sources.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
@@ -20,6 +23,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE,
@@ -30,7 +34,10 @@ import { MachineRevocation } from "../../../resources/link/machine_revocation.ts
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSite, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { reportDetach } from "../export/detach_report.ts";
 import { describeCluster } from "./contents.ts";
@@ -110,6 +117,7 @@ Deno.test("the source names each reason why a cluster cannot move", () =>
     ...COMMON,
     [annotated({ [ANNOTATION_CLUSTER_LOCKED]: "" }), /cluster unlock c/],
     [put(ClusterStatus, "c", { spec: {} }), /not ready/],
+    [put(StagedUpgrade, "all", { spec: { clusters: [{ name: "c" }] } }), /staged upgrade "all"/],
     [put(Machine, "m", { spec: {} }), /^m: .*not connected/],
     [put(DisruptionRequest, "m", { spec: {} }), /a drain or a reboot/],
     [put(MachineSetNode, "worker", { spec: {}, labels: IN_CLUSTER }), /only control plane/],
@@ -190,4 +198,67 @@ Deno.test("a dry run sends no secret, and site settings get the target's revisio
   await put(SiteRevision, "8", { spec: { proxy: { passwordRevision: "7" } } })(target);
   const { pinned, ...rest } = localSettingsOf(target, cluster);
   assert.deepEqual([Object.values(pinned.annotations), rest], [["8"], { blockers: [] }]);
+});
+
+Deno.test("a finished image update is not requested again, at any scope", async () => {
+  const source = await serverWithCluster();
+  const content = {
+    spec: {},
+    labels: IN_CLUSTER,
+    annotations: { [SETTINGS.imageJoinUrl.key]: "1" },
+  };
+  await put(Cluster, "c", content)(source);
+  await put(MachineSet, "set", content)(source);
+  await put(MachineSetNode, "m", content)(source);
+  const arrivals = arrivalsOf(describeCluster(source, "c", MOVE));
+  assert.deepEqual(
+    arrivals.flatMap(({ resource }) => Object.keys(resource.metadata.annotations)),
+    [],
+  );
+});
+
+Deno.test("the target learns the installers from before an adoption", async () => {
+  const [source, installers] = [await serverWithCluster(), { m: "example.org/own:v1" }];
+  await put(ClusterImportStatus, "c", { spec: { installers } })(source);
+  const { pinned } = localSettingsOf(await emptyServer(), describeCluster(source, "c", MOVE));
+  assert.deepEqual({ ...pinned.installers }, installers);
+});
+
+Deno.test("the source names the defaults that a cluster relies on", async () => {
+  const source = await serverWithCluster();
+  const keys = () => describeCluster(source, "c", MOVE).safeguards;
+  assert.deepEqual(keys(), []);
+  await put(RiskPolicy, RISK_POLICY_ID, { spec: { deletionProtection: true } })(source);
+  const etcdBackupSettings = { defaultInterval: { seconds: 3600n } };
+  await put(FeaturesConfig, "features", { spec: { etcdBackupSettings } })(source);
+  assert.deepEqual(keys(), ["etcdBackup.defaultInterval", "risks.deletionProtection"]);
+  await annotated({
+    [SETTINGS.deletionProtection.key]: "true",
+    [SETTINGS.defaultBackups.key]: "false",
+  })(source);
+  assert.deepEqual(keys(), []);
+});
+
+Deno.test("a cluster keeps its image factory after the unlock, also without a distribution", async () => {
+  const [source, target] = [await serverWithCluster(), await emptyServer()];
+  const unset = {
+    distribution: "",
+    installerImage: "",
+    kubernetesRegistry: "",
+    discoveryEndpoint: "",
+    credentialsRevision: 0,
+  };
+  const using = (factory: string) => ({
+    spec: {},
+    annotations: { [ANNOTATION_IMAGE_SOURCES]: formatSources({ ...unset, factory }) },
+  });
+  await put(ClusterConfigVersion, "c", using("east"))(source);
+  const arrive = async (atMove: string, later: string) => {
+    await put(FeaturesConfig, "features", using(atMove))(target);
+    const { pinned } = localSettingsOf(target, describeCluster(source, "c", MOVE));
+    return decideSources(clusterOf(source), { metadata: pinned }, { metadata: using(later) })
+      ?.factory;
+  };
+  assert.equal(await arrive("west", "west"), "east");
+  assert.equal(await arrive("east", "renamed"), "renamed");
 });

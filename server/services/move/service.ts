@@ -34,6 +34,7 @@ import { describeCluster } from "./contents.ts";
 import { claimMachine, redirectMachine, type SwitchPorts } from "./machines.ts";
 import { advanceMove, beginMove, requireMove, wrongPhase } from "./phases.ts";
 import { requireOwnResources, storeCluster } from "./receive.ts";
+import { compareDefaults } from "./server_defaults.ts";
 import { reportSending } from "./source_report.ts";
 import { findTargetBlockers, type TargetFacts } from "./target_report.ts";
 import { arrivalsOf, localSettingsOf } from "./translate.ts";
@@ -126,7 +127,9 @@ async function receive(
   const blockers = hasBegun
     ? []
     : [...findTargetBlockers({ ...options, portRange }, cluster, arrivals), ...ofSettings];
-  if (dryRun || blockers.length > 0) return { blockers };
+  if (dryRun || blockers.length > 0) {
+    return { blockers, notes: [...compareDefaults(state, cluster, pinned)] };
+  }
   audit(options, call, name, { source: move.peer });
   if (!hasBegun) {
     if (site !== undefined) await putResource(state, SiteRevision, site);

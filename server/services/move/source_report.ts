@@ -20,6 +20,7 @@ import { MachineJoinConfig } from "../../../resources/link/machine_join_config.t
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { joinUrlIn } from "../../../talos/config/adoption/join_documents.ts";
 import { detachConfig, isTunnelUrl } from "../../../talos/config/detach.ts";
 import {
@@ -76,12 +77,23 @@ function* findInCluster(
   }
   if (spec.features?.enableWorkloadProxy) yield note("exposed services get URLs of the target");
   if (peekResource(state, EtcdBackupEncryption, id)) {
-    yield note("existing etcd backups stay with this server: take a new one on the target");
+    yield note(
+      "this server keeps the existing etcd backups and the cluster's keys for etcdBackup.keepAfterDeletion: take a new backup on the target",
+    );
   }
   yield note(
     "a machine that is reset does not join the target before its next Talos upgrade, or " +
       `"${sh`batuta ctl address update-images ${id}`}" on the target`,
   );
+}
+
+function* findStagedUpgrades(state: StateView, cluster: string): Generator<Finding> {
+  for (const { metadata: { id }, spec } of listResources(state, StagedUpgrade)) {
+    if (!ownsCluster(spec, cluster)) continue;
+    yield blocker(
+      `the staged upgrade "${id}" includes the cluster: wait until it ends, or abort it`,
+    );
+  }
 }
 
 function* findInMachine(state: StateView, id: string): Generator<Finding> {
@@ -124,7 +136,7 @@ export function reportSending(
   return reportHandover(
     state,
     cluster,
-    findInCluster(state, cluster),
+    [...findInCluster(state, cluster), ...findStagedUpgrades(state, cluster.metadata.id)],
     (id) => findInMachine(state, id),
   );
 }

@@ -33,6 +33,7 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import { MOVED_REVISION_PREFIX, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import { hashOfSiteSecret, MOVED_TYPES } from "./contents.ts";
 
 /** A resource as this server stores it. */
@@ -49,7 +50,6 @@ const DROPPED: readonly string[] = [
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_RESTORE_FROM,
   ANNOTATION_VERSION_CONTRACT,
-  SETTINGS.imageJoinUrl.key,
 ];
 
 function specOf(type: ResourceType, bytes: Uint8Array): Uint8Array {
@@ -69,6 +69,8 @@ function arrivalOf({ id, labels, spec, ...moved }: MovedResource): Arrival {
     throw new CodedError("invalidArgument", `${what}: this type does not move`);
   }
   const annotations = { ...moved.annotations };
+  // It would reboot the machines into images with the join URL of this server.
+  delete annotations[SETTINGS.imageJoinUrl.key];
   if (type === Link) delete annotations[ANNOTATION_JOINED_AT];
   if (type === Cluster) {
     for (const key of DROPPED) delete annotations[key];
@@ -121,7 +123,9 @@ export function localSettingsOf(state: StateView, cluster: MovedCluster): LocalS
   const pinned = { ...sent, annotations };
   const sources = sourcesOf({ metadata: sent });
   if (sources !== undefined) {
-    const { formerFactory: _, ...kept } = sources;
+    const { formerFactory: _, isFromOtherServer: __, ...kept } = sources;
+    const { factory, installerImage } = sourcesOf(listResources(state, FeaturesConfig)[0]) ?? kept;
+    const differs = factory !== kept.factory || installerImage !== kept.installerImage;
     const revision = revisionOf(
       cluster.factoryCredentialsSha256,
       /^factory-/,
@@ -129,6 +133,7 @@ export function localSettingsOf(state: StateView, cluster: MovedCluster): LocalS
     );
     annotations[ANNOTATION_IMAGE_SOURCES] = formatSources({
       ...kept,
+      ...differs && { isFromOtherServer: true },
       credentialsRevision: Number(revision),
     });
   }

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Compares the server settings that apply to a cluster, and do not move with it. @module */
+
+import { sh } from "../../../base/shell.ts";
+import { followsDefault } from "../../../controllers/backup/schedule.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { MovedCluster, PinnedSettings } from "../../../proto/gen/batuta/move_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { isSameSources, sourcesOf } from "../../../resources/cluster/image_sources.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+
+/** The configuration keys that protect a cluster, or would if the server had it. */
+export function safeguardsOf(state: StateView, name: string): string[] {
+  const cluster = peekResource(state, Cluster, name);
+  const risks = peekResource(state, RiskPolicy, RISK_POLICY_ID)?.spec;
+  const backups = listResources(state, FeaturesConfig)[0]?.spec.etcdBackupSettings;
+  return Object.entries({
+    "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
+    "risks.canaryReboots": risks?.canaryReboots,
+    "risks.deletionProtection": risks?.deletionProtection &&
+      (!cluster || settingsOf(cluster.metadata).deletionProtection === undefined),
+    "risks.requireAcknowledgement": risks?.requireAcknowledgement,
+    "risks.strictDisruptions": risks?.strictDisruptions,
+  }).filter(([, isOn]) => isOn).map(([key]) => key);
+}
+
+/** The target's notes about the settings in which it differs from the source. */
+export function* compareDefaults(
+  state: StateView,
+  { name, safeguards }: MovedCluster,
+  pinned: PinnedSettings,
+): Generator<string> {
+  const own = safeguardsOf(state, name);
+  const lost = safeguards.filter((key) => !own.includes(key));
+  if (lost.length > 0) {
+    yield `the cluster loses these protections, unless you configure them on the target: ${
+      lost.join(", ")
+    }`;
+  }
+  const kept = sourcesOf({ metadata: pinned });
+  const offered = sourcesOf(listResources(state, FeaturesConfig)[0]);
+  if (kept && offered && !isSameSources(kept, offered)) {
+    yield `the cluster keeps its image sources until you run "${sh`batuta ctl cluster images ${name} --update`}" on the target`;
+  }
+}
