@@ -3,9 +3,11 @@
 /** Switches the machines of a moving cluster from one server to the other. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { findResource, findResources } from "../../../cosi/typed.ts";
 import { ClusterMoveService, type ClusterMoveSpec } from "../../../proto/gen/batuta/move_pb.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { mapNodes } from "../adoption/nodes.ts";
 import { type AdoptingServer, waitUntil } from "../adoption/server.ts";
@@ -30,6 +32,24 @@ export function groupsOf(
   return [first, workers.slice(0, 1), workers.slice(1), ...others].filter(({ length }) =>
     length > 0
   );
+}
+
+/** The groups of an abort. A machine that no server reaches is last, or it would strand the others. */
+export async function returningGroupsOf(
+  { controlPlanes, workers }: Pick<ClusterMoveSpec, "controlPlanes" | "workers">,
+  servers: readonly State[],
+): Promise<string[][]> {
+  const machines = await Promise.all(servers.map((state) => findResources(state, Machine)));
+  const connected = new Set(
+    machines.flat().filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
+  );
+  return [true, false].flatMap((isConnected) => {
+    const matches = (id: string): boolean => connected.has(id) === isConnected;
+    return groupsOf({
+      controlPlanes: controlPlanes.filter(matches),
+      workers: workers.filter(matches),
+    }).reverse();
+  });
 }
 
 async function switchMachine(

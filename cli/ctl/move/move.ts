@@ -10,6 +10,7 @@ import {
   AdvanceMoveRequest_Step as Step,
   ClusterMoveSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/move_pb.ts";
+import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -55,6 +56,15 @@ async function carryOut(
   }
 }
 
+/** After an abandoned move, the target has the cluster but does not manage it. */
+async function requireManaged({ state }: AdoptingServer, name: string, to: string): Promise<void> {
+  if (!isDetaching((await findResource(state, Cluster, name))?.metadata)) return;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cluster "${name}" is on ${to}, but still locked; if no other server has it, run "${sh`batuta ctl cluster unlock ${name} --context ${to}`}"`,
+  );
+}
+
 /** Checks both servers, and moves the cluster or aborts its move. */
 export async function moveCluster(
   source: AdoptingServer,
@@ -76,7 +86,7 @@ export async function moveCluster(
   }
   if (!begun && await findMove(target, name)) {
     throw refusal(
-      `context "${to}" has an unfinished move of it that this server does not know; check --context`,
+      `context "${to}" has an unfinished move of it that this server does not know; check --context, or use --abandon there`,
     );
   }
   if (options.abort) {
@@ -91,6 +101,7 @@ export async function moveCluster(
   }
   if (!begun && !await findResource(source.state, Cluster, name)) {
     if (await findResource(target.state, Cluster, name)) {
+      await requireManaged(target, name, to);
       return say(`cluster ${name} is already on ${to}`);
     }
     await getCluster(source.state, name);
@@ -106,6 +117,7 @@ export async function moveCluster(
     options,
     (all) => executeMove(all, name),
   );
+  await requireManaged(target, name, to);
   say(
     `cluster ${name} is on ${to}; for kubectl, run "${sh`batuta ctl kubeconfig ${name} --context ${to}`}"`,
   );

@@ -25,7 +25,7 @@ import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/serv
 import { checkBalancer, usesBalancer } from "../adoption/steps.ts";
 import { verifyImport } from "../adoption/verify.ts";
 import { deleteAdoptionToken } from "../export/join_token.ts";
-import { groupsOf, type Move, switchMachines } from "./machines.ts";
+import { groupsOf, type Move, returningGroupsOf, switchMachines } from "./machines.ts";
 
 /** The two servers of a move. */
 export interface Servers {
@@ -107,7 +107,7 @@ async function handOver(servers: Servers, name: string): Promise<Move> {
   if (usesBalancer(cluster)) await checkBalancer(target, cluster);
   const groups = groupsOf(move.record);
   await switchMachines(source, target, move, groups);
-  // A secret may have changed meanwhile.
+  // A write that was in flight on either server may have overtaken the first copy.
   await transfer(servers, name, false);
   const machines = groups.flat().map((id) => ({ id, name: `machine ${id}` }));
   await verifyImport(target, { name, machines }, "abort the move, and remove the difference");
@@ -140,7 +140,7 @@ export async function abortMove({ source, target }: Servers, move: Move): Promis
     isCopied ? target : undefined,
     source,
     move,
-    groupsOf(move.record).reverse(),
+    await returningGroupsOf(move.record, [source.state, target.state]),
   );
   if (isCopied) {
     await release(target, move);
