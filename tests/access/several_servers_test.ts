@@ -69,6 +69,9 @@ Deno.test("commands span contexts, each with its own login only", async () => {
   assert.partialDeepStrictEqual(JSON.parse(partial.out), [{ context: "west", uuid: "m" }]);
   assert.match(partial.errors, /1 of 3 contexts:\s+down: Cannot reach/);
   assert.equal(partial.code, 1);
+  const mistyped = await ctl("machine list --contexts east,west --cluster in-wets");
+  assert.match(mistyped.errors, /Cannot find cluster "in-wets"/);
+  assert.equal(mistyped.code, 1);
   assert.match(
     (await ctl("cluster move in-east --context east --to west")).errors,
     /Cannot find cluster "in-east"/,

@@ -2,9 +2,11 @@
 
 /** `batuta ctl machine list`: one line for each machine. @module */
 
+import { CodedError } from "../../../base/errors.ts";
 import type { Resource, SpecOf } from "../../../cosi/resource.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { isPhysicalDisk } from "../../../resources/machine/physical_disk.ts";
@@ -26,10 +28,15 @@ interface ListOptions extends ContextsOptions {
 
 /** Prints the machines by cluster and name. */
 export async function runMachineList(options: ListOptions): Promise<void> {
-  const { cluster, selector } = options;
-  const selection = readSelection(selector);
+  const cluster = options.cluster?.trim();
+  const selection = readSelection(options.selector);
+  let isClusterFound = false;
   const read = async (state: State) => {
-    if (cluster !== undefined && !spansContexts(options)) await getCluster(state, cluster);
+    if (cluster !== undefined) {
+      if (!spansContexts(options)) await getCluster(state, cluster);
+      const clusters = await state.list(Cluster);
+      isClusterFound ||= clusters.some(({ metadata }) => metadata.id === cluster);
+    }
     const [machines, statuses, upgradeList] = await Promise.all([
       findResources(state, MachineStatus, selection),
       findResources(state, ClusterMachineStatus),
@@ -52,6 +59,9 @@ export async function runMachineList(options: ListOptions): Promise<void> {
     dataOnly: ["connected", "talosVersion", "memoryBytes", "diskBytes", "labels"],
     empty: "no machines",
   });
+  if (cluster !== undefined && !isClusterFound) {
+    throw new CodedError("notFound", `Cannot find cluster "${cluster}" in any of the contexts`);
+  }
 }
 
 /** The disks that can hold Talos or data. */
