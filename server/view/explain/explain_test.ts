@@ -305,3 +305,15 @@ Deno.test("explain() shows the wait of any controller at its primary and at its 
   }
   deepStrictEqual(await codesOf({ ...state, hiddenType: primary.type }, status, "w"), []);
 });
+
+Deno.test("a summary that needs a person is not hidden by normal progress below it", async () => {
+  const state = openCluster();
+  putWait(state, Cluster, "prod", ClusterReason.MachineSetConfigErrors(`${A}: rejected`), {
+    blockers: [refOf(Machine, "other")],
+  });
+  putWait(state, Link, "other", EngineReason.NotApplicable("nothing to create"), {
+    controller: "machine.MachineController",
+    state: "declined",
+  });
+  deepStrictEqual(await codesOf(state, Cluster, "prod"), ["MachineSetConfigErrors"]);
+});

@@ -53,7 +53,10 @@ export function causesOf(explanation: Explanation): Cause[] {
     for (const child of because) visit(here, child, child.ref ?? ref);
     if (finding === undefined || ref === undefined || isCovered) return;
     const cause = { ...finding, ref, path: here };
-    if (!isSummary(cause) || all.length === before) all.push(cause);
+    if (!isSummary(cause)) return void all.push(cause);
+    if (all.slice(before).some(({ reason }) => rank(reason) >= rank(cause.reason))) return;
+    // No finding below is urgent enough to be the cause, and their summaries add nothing.
+    all.push(...all.splice(before).filter((below) => !isSummary(below)), cause);
   };
   visit([], explanation, explanation.ref);
   const worst = all.reduce(
