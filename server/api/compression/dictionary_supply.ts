@@ -19,6 +19,8 @@ import { readDictionary } from "../../../lang/zstd/zstd.ts";
 export interface SupplyOptions {
   /** The path of the dictionary file. */
   readonly path: string;
+  /** Whether a file that cannot be used counts as missing. */
+  readonly isOptional?: boolean;
   /** Downloads the dictionary; absent if downloads are disabled. */
   readonly download?: (signal: AbortSignal) => Promise<Uint8Array>;
   readonly clock: Clock;
@@ -63,7 +65,9 @@ async function readKept(path: string): Promise<Uint8Array | undefined> {
  */
 export async function openDictionarySupply(options: SupplyOptions): Promise<DictionarySupply> {
   const { path, download, clock, log } = options;
-  const kept = await readKept(path);
+  const kept = await readKept(path).catch((error) =>
+    options.isOptional ? undefined : Promise.reject(error)
+  );
   let dictionary = kept && readDictionary(kept);
   let problem: string | undefined;
   let failedAt = -Infinity;

@@ -14,7 +14,7 @@ import { openDictionarySupply } from "./dictionary_supply.ts";
  * logged.
  */
 export async function openDecompressor(
-  { compression, registry, dictionaryPath: path }: Config,
+  { compression, registry, state, dictionaryPath: path }: Config,
   { mayDownload, ...surroundings }: {
     readonly mayDownload: boolean;
     readonly log: Logger;
@@ -26,6 +26,8 @@ export async function openDecompressor(
   const supply = await openDictionarySupply({
     ...surroundings,
     path,
+    // The default directory then belongs to an installed server, if it exists.
+    isOptional: state.kind === "memory" && compression.dictionaryPath === "",
     clock: systemClock,
     ...(mayDownload && download
       ? { download: (signal) => downloadDictionary(dictionaryUrl, signal) }
