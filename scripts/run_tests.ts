@@ -28,7 +28,7 @@ import { describeTestFile, isInTiers, parseTier, type TestFile, type Tier } from
 import { listFiles, ROOT } from "./tree.ts";
 
 /** Ends a job in which a test hangs; far above what any job takes on two busy cores, in ms. */
-const DEADLINE_MS = 1_200_000;
+const DEADLINE_MS = { required: 1_200_000, full: 3_600_000 };
 
 /** Three for each core, because files with servers mostly wait for timers and peers. */
 const WORKERS = Math.min(3 * navigator.hardwareConcurrency, 16);
@@ -160,7 +160,8 @@ async function runJob(
     ...options.forDeno,
     moduleOf(job, run.env.TMPDIR),
   ];
-  const deadline = AbortSignal.timeout(DEADLINE_MS);
+  const deadlineMs = DEADLINE_MS[options.tiers?.includes("full") ?? true ? "full" : "required"];
+  const deadline = AbortSignal.timeout(deadlineMs);
   // The output goes to a file, because a leftover process would keep a pipe open.
   const { code } = await new Deno.Command("sh", {
     args: ["-c", isLive ? 'exec "$@"' : 'exec "$@" >"$0" 2>&1', log, ...command],
@@ -180,7 +181,7 @@ async function runJob(
   console.log(
     `${totals.failed > 0 ? "FAIL" : "ok  "} ${seconds.toFixed(1).padStart(6)} s ` +
       `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
-      (deadline.aborted ? ` (stopped after ${DEADLINE_MS / 1000} s)` : ""),
+      (deadline.aborted ? ` (stopped after ${deadlineMs / 1000} s)` : ""),
   );
   return { job, cases, seconds, ...totals };
 }
