@@ -3,7 +3,7 @@
 /**
  * The YAML text of a machine's resource, from its protobuf message.
  *
- * Talos prints camel-case names (block devices: snake case), leaves out what is empty in wide specs,
+ * Talos prints camel-case names (disks: snake case), leaves out what is empty in wide specs,
  * writes enums as words and addresses as text.
  *
  * @module
@@ -17,8 +17,13 @@ import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
 
 const PACKAGE = "talos.resource.definitions.";
 
+const SNAKE_CASE: ReadonlySet<string> = new Set(["block.DiskSpec", "block.DiscoveredVolumeSpec"]);
+
 /** Names that are not the camel case of the protobuf field. */
 const KEYS: Readonly<Record<string, string>> = {
+  "block.SystemDiskSpec.disk_id": "diskID",
+  "block.VolumeStatusSpec.parent_id": "parentID",
+  "block.VolumeStatusSpec.partition_uuid": "partitionUUID",
   "hardware.ProcessorSpec.max_speed": "maxSpeedMhz",
   "hardware.ProcessorSpec.boot_speed": "bootSpeedMhz",
   "hardware.MemoryModuleSpec.size": "sizeMiB",
@@ -86,7 +91,7 @@ function messageValue(schema: DescMessage, message: Message): YamlValue {
 }
 
 function keyOf(messageName: string, field: DescField): string {
-  return messageName.startsWith("block.") ? field.name : field.jsonName;
+  return SNAKE_CASE.has(messageName) ? field.name : field.jsonName;
 }
 
 function fieldValue(field: DescField, value: unknown): YamlValue {
