@@ -88,7 +88,8 @@ export async function untilInventoried(state: State, machineId: string): Promise
   await within(DEADLINE_MS, "the machine is inventoried", async () => {
     const statuses = await listResources(state, MachineStatus);
     return statuses.some(({ metadata, spec }) =>
-      metadata.id === machineId && (spec.hardware?.blockdevices.length ?? 0) > 0
+      metadata.id === machineId && (spec.hardware?.blockdevices.length ?? 0) > 0 &&
+      (spec.maintenance || spec.cluster !== "")
     );
   });
 }
