@@ -48,6 +48,17 @@ export function withRequire(code: string): string {
   );
 }
 
+/**
+ * One other character makes each thread store the whole source as UTF-16. The bundler escapes
+ * strings, but not regular expressions or tagged templates.
+ */
+export function requireAscii(code: string): void {
+  const at = code.search(/\P{ASCII}/u);
+  if (at < 0) return;
+  const near = code.slice(Math.max(0, at - 40), at + 40);
+  throw new Error(`The bundle is not ASCII: write "${code[at]}" as a \\u escape in: ${near}`);
+}
+
 /** Returns a module and its imports as one minified module. `flags` are for `deno bundle`. */
 export async function bundle(module: string, flags: readonly string[] = []): Promise<string> {
   const file = await Deno.makeTempFile({ suffix: ".js" });

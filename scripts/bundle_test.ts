@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
-import { withRequire } from "./bundle.ts";
+import { strictEqual, throws } from "node:assert/strict";
+import { requireAscii, withRequire } from "./bundle.ts";
 
 const SHIM = 'var $t=(t=>typeof require<"u"?require:typeof Proxy<"u"?new Proxy(t,{get:(e,n)=>' +
   '(typeof require<"u"?require:e)[n]}):t)(function(t){if(typeof require<"u")return ' +
@@ -15,4 +15,9 @@ Deno.test("a bundle can require built-in modules when the minifier names require
   } finally {
     await Deno.remove(file);
   }
+});
+
+Deno.test("requireAscii() shows where a bundle has another character", () => {
+  requireAscii("var a=/ms|\\u03bcs/;");
+  throws(() => requireAscii("var a=/ms|μs/;"), /write "μ" as a \\u escape in: var a=/);
 });

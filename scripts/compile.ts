@@ -19,7 +19,7 @@ import { PACKED_WORKERS } from "../base/worker.ts";
 import { writeProgram } from "../base/write_program.ts";
 import { COMPILED_UI, PACKED_UI } from "../server/ui/files.ts";
 import { buildUi, compress } from "./build_ui.ts";
-import { AGENT_MAIN, bundle, type Outcome, runDeno } from "./bundle.ts";
+import { AGENT_MAIN, bundle, type Outcome, requireAscii, runDeno } from "./bundle.ts";
 import { bundleCtl } from "./bundle_ctl.ts";
 import { PERMISSIONS, UNSTABLE } from "../cli/runtime_flags.js";
 import { packExecutable } from "./pack.ts";
@@ -78,6 +78,7 @@ export async function bundleProgram(main: string): Promise<Bundled> {
   }
   const program = `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
   if (!isBatuta(main)) return { program, agent: undefined, ctl: undefined, ui: "" };
+  requireAscii(program);
   const ui = JSON.stringify(compress(await buildUi()));
   return { program, agent: await bundle(AGENT_MAIN), ctl: await bundleCtl(), ui };
 }

@@ -49,7 +49,7 @@ const integer = scalar(
 );
 const duration = matching(
   'a duration such as "90s" or "24h"',
-  /^[-+]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/,
+  /^[-+]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/,
 );
 
 /** Checks a value unless it is absent or null. */
