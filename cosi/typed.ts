@@ -31,7 +31,9 @@ import type { ResourceDraft, Selection, State } from "./state/state.ts";
 import { tombstoneMetadata } from "./state/tombstone.ts";
 
 /** Synchronous read access to the in-process state. */
-export type StateView = Pick<StateCore, "peek" | "snapshot">;
+export type StateView =
+  & Pick<StateCore, "peek" | "snapshot">
+  & Partial<Pick<StateCore, "isRemovalPending">>;
 
 /** The parts of a resource that a writer sets. */
 export interface Content<T extends ResourceType> {

@@ -18,6 +18,8 @@ export interface RuleContext {
   find<T extends ResourceType>(type: T, id: string): Resource<T> | undefined;
   /** Like `find`, but without the earlier changes of the same change set. */
   findCommitted<T extends ResourceType>(type: T, id: string): Resource<T> | undefined;
+  /** Whether a resource is being removed, also by a parallel request that is not yet committed. */
+  isLeaving(type: ResourceType, id: string): boolean;
   /** The resources whose labels have these values. */
   list<T extends ResourceType>(
     type: T,

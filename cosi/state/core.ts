@@ -66,6 +66,8 @@ export interface StateCore extends State {
   peek(ref: Ref): RawResource | undefined;
   /** The resources of a kind at this moment, sorted by ID. For selections that an index serves. */
   snapshot(kind: Kind, selection?: Selection): readonly RawResource[];
+  /** Whether a teardown or deletion of the resource is submitted, but not yet acknowledged. */
+  isRemovalPending(ref: Ref): boolean;
   /** All namespaces and types that hold or held resources. */
   kinds(): readonly Kind[];
   /** The number of resources by namespace. */
@@ -117,6 +119,7 @@ class Core implements StateCore {
   readonly #budget: BacklogBudget;
   #closed = false;
   readonly #tables: Tables;
+  readonly #pendingRemovals = new Map<Promise<unknown>, Ref>();
 
   constructor(
     options: StateOptions,
@@ -185,6 +188,11 @@ class Core implements StateCore {
     return select(this.#tables.find(kind), selection, (found, matcher) => found.filter(matcher));
   }
 
+  isRemovalPending({ namespace, type, id }: Ref): boolean {
+    return this.#pendingRemovals.values()
+      .some((ref) => ref.id === id && ref.type === type && ref.namespace === namespace);
+  }
+
   kinds(): readonly Kind[] {
     return Array.from(this.#tables.all(), ({ namespace, type }) => ({ namespace, type }));
   }
@@ -244,6 +252,7 @@ class Core implements StateCore {
     const ref = draft.metadata;
     const updated = this.#existing(
       ref,
+      ref.phase === "tearingDown" ? "removal" : "update",
       (stored) => decideUpdate(stored, draft, options, this.#now()),
     );
     if (updated instanceof Promise) return updated.then((resource) => stored(resource, ref));
@@ -253,13 +262,14 @@ class Core implements StateCore {
   async teardown(ref: Ref, options: WriteOptions = {}): Promise<boolean> {
     const marked = await this.#existing(
       ref,
+      "removal",
       (stored) => decideTeardown(stored, ref, options, this.#now()),
     );
     return stored(marked, ref).metadata.finalizers.length === 0;
   }
 
   async destroy(ref: Ref, options: WriteOptions = {}): Promise<void> {
-    await this.#existing(ref, (stored) => {
+    await this.#existing(ref, "removal", (stored) => {
       decideDestroy(stored, ref, options);
       return undefined;
     });
@@ -268,11 +278,18 @@ class Core implements StateCore {
   /** Writes to an existing resource, without creating a table for an unknown kind. */
   #existing(
     ref: Ref,
+    purpose: "update" | "removal",
     decide: (stored: RawResource | undefined) => RawResource | undefined,
   ): RawResource | undefined | Promise<RawResource | undefined> {
     const table = this.#tables.find(ref);
     if (table === undefined) throw notFound(ref);
-    return this.#queue.submit(table, ref.id, decide);
+    const result = this.#queue.submit(table, ref.id, decide);
+    if (purpose === "removal" && result instanceof Promise) {
+      this.#pendingRemovals.set(result, ref);
+      const forget = () => this.#pendingRemovals.delete(result);
+      result.then(forget, forget);
+    }
+    return result;
   }
 
   async teardownAndDestroy(

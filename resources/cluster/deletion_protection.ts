@@ -6,6 +6,7 @@ import { sh } from "../../base/shell.ts";
 import type { Metadata, Refuse, Resource } from "../../cosi/resource.ts";
 import type { ClusterSpecSchema, MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../labels.ts";
+import { Link } from "../link/link.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../risk/risk.ts";
 import { annotationField, isWrite, type Rule, type RuleContext } from "../rules.ts";
 import { isDetaching } from "./adoption.ts";
@@ -15,7 +16,7 @@ import { allocationOf, sizeOf } from "./set_allocation.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 
 /** The parts of a {@linkcode RuleContext} that the protection reads. */
-type Context = Pick<RuleContext, "find" | "findCommitted" | "list">;
+type Context = Pick<RuleContext, "find" | "findCommitted" | "isLeaving" | "list">;
 
 /** Whether a cluster is protected, by its annotation or by the server's default. */
 export function isProtected(
@@ -80,7 +81,9 @@ export function checkLastControlPlane(machine: string, refuse: Refuse, context: 
   const nodes = context.list(MachineSetNode, {
     [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "",
   });
-  if (nodes.some(({ metadata }) => metadata.id !== machine && metadata.phase === "running")) return;
+  const stays = (id: string): boolean =>
+    id !== machine && !context.isLeaving(MachineSetNode, id) && !context.isLeaving(Link, id);
+  if (nodes.some(({ metadata }) => stays(metadata.id))) return;
   const subject = "it is the last control plane, and cluster";
   refuseIfProtected(labels[LABEL_CLUSTER] ?? "", subject, refuse, context);
 }

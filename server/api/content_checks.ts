@@ -78,6 +78,11 @@ export function createContentChecks(
   const context: RuleContext = {
     find: (type, id) => peekResource(state, type, id),
     findCommitted: (type, id) => peekResource(committed, type, id),
+    isLeaving({ namespace, type }, id) {
+      const ref: Ref = { namespace, type, id };
+      return state.peek(ref)?.metadata.phase === "tearingDown" ||
+        committed.isRemovalPending?.(ref) === true;
+    },
     list: (type, labels) => listResources(state, type, labels),
     decompress,
     faultsBySchema: validateBySchema,
