@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { Derived, Extra, PARENT, Source, Target } from "../cosi/engine/testing_types.ts";
 import { defineController } from "../cosi/controller.ts";
 import { held, lookup, many } from "../cosi/inputs.ts";
@@ -27,25 +27,11 @@ const CONTROLLERS = [
   }),
 ];
 
-Deno.test("renderGraph() draws one arrow per type and lists every input rule in the table", () => {
-  const text = renderGraph(CONTROLLERS);
-  const lines = text.split("\n");
-  for (
-    const line of [
-      "## other",
-      "## test",
-      "  c_test_EffectController([EffectController])",
-      "  t_Sources_test ==> c_test_EffectController",
-      "  t_Targets_test -.-> c_test_EffectController",
-      "  c_test_EffectController --> t_Targets_test",
-      "| `other.SeenCollector` | collector | observations |  | Deriveds |",
-    ]
-  ) ok(lines.includes(line), line);
-  strictEqual(
-    lines.filter((line) => line === "  t_Extras_test --> c_test_EffectController").length,
-    1,
-  );
-  ok(text.includes("Extras: its `test/parent` names the primary<br>Extras: same ID, held"), text);
+Deno.test("renderGraph() lists each input type once, as watched or only read", () => {
+  deepStrictEqual(renderGraph(CONTROLLERS).split("\n").filter((line) => line.startsWith("| `")), [
+    "| `other.SeenCollector` | collector | observations | Deriveds |  |  |",
+    "| `test.EffectController` | effect | Sources | Targets | Extras | Targets |",
+  ]);
 });
 
 Deno.test("renderGraph() does not depend on the order of the catalogue", () => {

@@ -2,7 +2,7 @@
 
 /**
  * Generates the Keeper's API and configuration references in `docs/generated/`. With `--check` it
- * only reports whether they are up to date.
+ * only reports whether they are up to date. It also fails if a requirement has no test.
  *
  * @module
  */
@@ -23,7 +23,7 @@ function describeKeys(file: string, schema: Schema<unknown>): string {
 }
 
 if (import.meta.main) {
-  const { text, faults } = traceRequirements(
+  const faults = traceRequirements(
     readFiles(listFiles(ROOT).filter((file) => file.endsWith("_test.ts")), ROOT),
   );
   const pages = {
@@ -35,7 +35,6 @@ if (import.meta.main) {
     "keeper-config.md":
       "# Configuration of Keeper and agent\n\nUnknown keys are refused. A reference is `vault:MOUNT/PATH` or `vault:MOUNT/PATH#FIELD`.\n" +
       describeKeys("keeper.yml", KEEPER_DOCUMENT) + describeKeys("soul.yml", SOUL_DOCUMENT),
-    "soul-requirements.md": text,
   };
   for (const [name, page] of Object.entries(pages)) {
     const path = join(ROOT, "docs/generated", name);

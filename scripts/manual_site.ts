@@ -11,7 +11,7 @@ type Chapters = ReadonlyMap<string, readonly ManualPage[]>;
 
 /** Pages for developers and example files would hide more useful search results. */
 const NOT_SEARCHED =
-  /^(?:$|adr\/|internals\/|examples\/|generated\/(?:controllers|soul-requirements)|reference\/benchmarks|.*\.json$)/;
+  /^(?:$|adr\/|internals\/|examples\/|generated\/controllers|reference\/benchmarks|.*\.json$)/;
 
 /** The chapters are the headings of the index page, each with the pages that it links to. */
 function chaptersOf(pages: readonly ManualPage[]): Chapters {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Maps Soul Stack's numbered requirements to the tests that cover them. A test covers requirements
- * by starting its name with their numbers, such as "S1 S2: ".
+ * Checks that each required behavior of Soul Stack has a test. This file defines the numbers, and a
+ * test covers requirements by starting its name with them, such as "S1 S2: ".
  *
  * @module
  */
@@ -83,10 +83,10 @@ const REQUIREMENTS = [
   "The names of Soul Stack are kept",
 ];
 
-/** Returns the Markdown table, and errors for untested or unknown requirements. */
+/** Returns errors for untested or unknown requirements. */
 export function traceRequirements(
   tests: ReadonlyMap<string, string>,
-): { text: string; faults: string[] } {
+): string[] {
   const claims = [...tests].flatMap(([file, text]) =>
     [...text.matchAll(/["`](S\d+(?: S\d+)*): /g)].flatMap(([, ids = ""]) =>
       ids.split(" ").map((id) => ({ id, file }))
@@ -95,15 +95,10 @@ export function traceRequirements(
   const faults = claims.filter(({ id }) => !REQUIREMENTS[Number(id.slice(1)) - 1]).map((
     { id, file },
   ) => `${file} names ${id}, which is not a requirement`);
-  const rows = REQUIREMENTS.map((requirement, index) => {
+  for (const [index, requirement] of REQUIREMENTS.entries()) {
     const id = `S${index + 1}`;
-    const files = new Set(
-      claims.filter((claim) => claim.id === id).map(({ file }) => `\`${file}\``).sort(),
-    );
-    if (files.size === 0) faults.push(`${id} has no test: begin the name of one with "${id}: "`);
-    return `| ${id} | ${requirement} | ${[...files].join(", ")} |\n`;
-  });
-  const head =
-    "# Requirements of Soul Stack\n\nIn each file the name of a test begins with the number. `deno task ok` fails when a number has none.\n\n| # | requirement | tested in |\n|---|---|---|\n";
-  return { text: head + rows.join(""), faults };
+    if (claims.some((claim) => claim.id === id)) continue;
+    faults.push(`${id} has no test ("${requirement}"): begin the name of one with "${id}: "`);
+  }
+  return faults;
 }

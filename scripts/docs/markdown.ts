@@ -15,6 +15,15 @@ export function table(header: readonly string[], rows: readonly (readonly string
   return [header, header.map(() => "---"), ...rows].map(line).join("\n");
 }
 
+/** Renders a table without the columns that are empty in every row. */
+export function sparseTable(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+): string {
+  const isUsed = (_: string, column: number): boolean => rows.some((row) => row[column]);
+  return table(header.filter(isUsed), rows.map((row) => row.filter(isUsed)));
+}
+
 /** Renders inline code. */
 export function code(text: string): string {
   return `\`${text}\``;

@@ -70,11 +70,14 @@ function fieldRows(message: DescMessage, prefix: string, policies: unknown): str
     const path = `${prefix}${keyOf(field.name)}${suffix}`;
     const type = valueType(field);
     if (member(policy, "kind") === "refused") {
-      return [[code(path), type, `Refused: the field ${prose(String(member(policy, "reason")))}.`]];
+      return [[
+        code(path),
+        `${type}; refused: the field ${prose(String(member(policy, "reason")))}`,
+      ]];
     }
-    if (field.deprecated) return [[code(path), type, "Deprecated."]];
+    if (field.deprecated) return [[code(path), `${type}; deprecated`]];
     const hasFields = type === "object" && field.message !== undefined && field.message !== message;
-    return hasFields ? fieldRows(field.message, `${path}.`, policy) : [[code(path), type, ""]];
+    return hasFields ? fieldRows(field.message, `${path}.`, policy) : [[code(path), type]];
   });
 }
 
@@ -89,7 +92,7 @@ function renderWritable(type: ResourceType, description: string): string[] {
     `### ${shortName(type)}`,
     description,
     `Type ${code(type.type)}, namespace ${code(type.namespace)}. Read: ${read}. Write: ${write}.`,
-    rows.length > 0 ? table(["Spec field", "Type", "Note"], rows) : "The spec is empty.",
+    rows.length > 0 ? table(["Spec field", "Type"], rows) : "The spec is empty.",
   ];
 }
 
