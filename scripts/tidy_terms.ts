@@ -56,7 +56,7 @@ const PUBLISHED_FIELDS = /\b(?:standing|[oO]bstacles?|ObstacleSchema|ill|wasWell
 const KEEPER_FILES = new RegExp(
   [
     "^(?:soulstack/keeper|cli/soulctl|ui/keeper|tests/(?:ui/)?keeper|docs/soul-stack)/",
-    "^docs/(?:generated/keeper-|reference/(?:cli|glossary)\\.md$)",
+    "^docs/(?:generated/keeper-|reference/cli\\.md$)",
     "^scripts/check_layers\\.ts$",
   ].join("|"),
 );

@@ -33,7 +33,7 @@ function linkTo(command: Command): string {
   return `[${code(command.name())}](#${anchor(fullName(command))})`;
 }
 
-/** A short list of commands is followed by their descriptions, so it needs only their names. */
+/** Only the long top-level lists repeat the descriptions that follow them. */
 function renderIndex(command: Command): string {
   const children = subcommands(command);
   if (lineage(command).length > 2 || children.length < 10) {
@@ -53,7 +53,12 @@ interface Parameter {
 }
 
 /** How many commands must have the same parameter for it to be described only once. */
-const COMMON_FROM = { option: 4, argument: 10, requiredOption: Infinity };
+const COMMON_FROM = {
+  option: 4,
+  argument: 10,
+  requiredOption: Infinity,
+  optionalArgument: Infinity,
+};
 
 /** Whether a description, such as "name of the context", has only words of the usage line. */
 function repeatsUsage(command: Command, argument: Argument): boolean {
@@ -70,7 +75,7 @@ function parametersOf(command: Command): Parameter[] {
   const described = help.visibleArguments(command).filter((each) => !repeatsUsage(command, each));
   return [
     ...described.map((argument): Parameter => ({
-      kind: "argument",
+      kind: argument.required ? "argument" : "optionalArgument",
       name: argument.name(),
       term: help.argumentTerm(argument),
       description: sentence(help.argumentDescription(argument)),
