@@ -30,6 +30,7 @@ import {
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
+import type { Reason } from "../../base/reason.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
@@ -37,6 +38,8 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
@@ -64,6 +67,7 @@ import { OPERATOR_TIMEOUT_MS } from "../etcd/overdue.ts";
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
+  sets: many(MachineSet, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
   sessions: many(TalosSessionStatus, LABEL_CLUSTER),
   current: one(ClusterBootstrapStatus),
   machines: many(ClusterMachine, LABEL_CLUSTER),
@@ -217,10 +221,18 @@ function isReadyForBootstrap({ spec }: Resource<typeof ClusterMachineStatus>): b
   return spec.configUpToDate && (spec.stage === Stage.BOOTING || spec.stage === Stage.RUNNING);
 }
 
+/** A set that lacks machines of its class reports the cause itself, such as a provider's error. */
+function whyNoControlPlane(sets: BootstrapFacts["sets"]): Reason {
+  return sets.map(sizeOf).some((size) => size > 0 && size < Infinity)
+    ? ClusterReason.WaitingForDependency("a control plane from the machine class")
+    : ClusterReason.NoControlPlane();
+}
+
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
-  { current, machines, ready, backup, controlPlanes: statuses, isCalledOff, nowMs }: BootstrapFacts,
+  { current, machines, ready, backup, controlPlanes: statuses, sets, isCalledOff, nowMs }:
+    BootstrapFacts,
 ): Plan<typeof ClusterBootstrapStatus, Bootstrap> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -236,7 +248,7 @@ export function planClusterBootstrapStatus(
     if (holders.length === 0) return { kind: "destroy", reason: "etcd has gone with its machines" };
     return writtenFor(controlPlanes, { bootstrapped: true });
   }
-  if (controlPlanes.length === 0) return wait(ClusterReason.NoControlPlane());
+  if (controlPlanes.length === 0) return wait(whyNoControlPlane(sets));
   // The bootstrap reply may be lost. If another control plane is ready, it has joined that etcd.
   const hasJoined = statuses.some(({ metadata: { id }, spec }) =>
     spec.ready && spec.stage === Stage.RUNNING && controlPlanes.includes(id) && !before.includes(id)

@@ -7,6 +7,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -64,6 +65,15 @@ Deno.test("etcd is bootstrapped once, on one control plane, despite failures and
   await harness.update(ClusterMachineStatus, "a", { stage: Stage.RUNNING, configUpToDate: true });
   await harness.settled();
   strictEqual(calls.length, 3);
+});
+
+Deno.test("nobody is asked to add a control plane that a machine class supplies", async () => {
+  await using harness = startFixture().harness;
+  await harness.create(Cluster, "c", {});
+  await harness.eventuallyWaits(CONTROLLER, "c", ({ reason }) => match(reason, /no control plane/));
+  const machineAllocation = { name: "vsphere", machineCount: 1 };
+  await harness.create(MachineSet, "c-control-planes", { machineAllocation }, CONTROL_PLANE);
+  await harness.eventuallyWaits(CONTROLLER, "c", ({ reason }) => match(reason, /machine class/));
 });
 
 Deno.test("etcd is not bootstrapped on a machine with data of an earlier cluster", async () => {
