@@ -135,7 +135,8 @@ export function blockDevice(copyId: string, disk: SpecOf<typeof TalosDisk>, syst
     wwid: disk.wwid,
     type: diskType(disk),
     busPath: disk.busPath,
-    systemDisk: systemDisk !== undefined && disk.devPath === systemDisk,
+    // The disks of talemu have no path.
+    systemDisk: (disk.devPath || `/dev/${localId(copyId)}`) === systemDisk,
     readonly: disk.readonly,
     transport: disk.transport,
     devPath: disk.devPath,

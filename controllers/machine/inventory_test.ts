@@ -102,6 +102,15 @@ Deno.test("inventoryOf() marks the disk that the system is on", () => {
   );
 });
 
+Deno.test("inventoryOf() finds the system disk of talemu, whose disks have no path", () => {
+  const { hardware } = inventoryOf({
+    ...NOTHING,
+    disks: [fakeResource(TalosDisk, "m/vda", {}), fakeResource(TalosDisk, "m/vdb", {})],
+    systemDisks: [fakeResource(TalosSystemDisk, "m/system-disk", { devPath: "/dev/vda" })],
+  });
+  deepStrictEqual(hardware?.blockdevices?.map(({ systemDisk }) => systemDisk), [true, false]);
+});
+
 Deno.test("inventoryOf() lists reachable addresses and the gateways of default routes", () => {
   const address = { ip: Uint8Array.of(192, 0, 2, 7), prefixLength: 24 };
   const bridge = { ip: Uint8Array.of(10, 244, 0, 1), prefixLength: 24 };
