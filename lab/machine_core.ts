@@ -93,6 +93,10 @@ export interface MachineCore {
   kernelArgs: string;
   /** The command line of images from registries outside of the lab. */
   readonly imageArgs: string;
+  /** The Talos platform, such as `metal` or `vmware`. */
+  readonly platform: string;
+  /** The configuration that the platform offers at every boot, such as VMware's guestinfo. */
+  readonly userData: string | undefined;
   /** Where the machine's WireGuard binds; all addresses when absent. */
   readonly bindAddress: string | undefined;
   readonly bindUdp: typeof bindUdp;

@@ -28,6 +28,10 @@ export interface MachineOptions {
   readonly kernelArgs: string;
   /** The kernel arguments that are assumed for images from registries outside the lab. */
   readonly imageArgs?: string;
+  /** The Talos platform. Defaults to `metal`. */
+  readonly platform?: string;
+  /** The platform's configuration, which the machine reads when its disk has none. */
+  readonly userData?: string;
   /** Made from a random seed when absent. */
   readonly hardware?: Hardware;
   /** The initial content of the disk. Empty by default. */
@@ -76,6 +80,8 @@ export function createCore(options: MachineOptions): MachineCore {
     disk: options.disk ?? emptyDisk(),
     kernelArgs: options.kernelArgs,
     imageArgs: options.imageArgs ?? "",
+    platform: options.platform ?? "metal",
+    userData: options.userData,
     bindAddress: options.bindAddress,
     bindUdp: options.bindUdp ?? bindUdp,
     isAirGapped: options.isAirGapped === true,

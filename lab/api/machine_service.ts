@@ -109,7 +109,10 @@ function systemHandlers(boot: Boot): MachineHandlers {
           os: "linux",
           arch: "amd64",
         },
-        platform: { name: "metal", mode: "metal" },
+        platform: {
+          name: boot.core.platform,
+          mode: boot.core.platform === "metal" ? "metal" : "cloud",
+        },
         features: { rbac: true },
       }],
     }),

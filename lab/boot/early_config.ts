@@ -12,8 +12,8 @@ import type { Boot } from "./boot.ts";
 import { downloadText } from "./network_boot.ts";
 
 /**
- * Reads the embedded configuration, `talos.config` and `talos.config.inline`. As in Talos, a later
- * source replaces an earlier one.
+ * Reads the embedded configuration, the user data, `talos.config` and `talos.config.inline`. As in
+ * Talos, a later source replaces an earlier one.
  *
  * @throws CodedError if a source cannot be read, or has a document that this version does not know.
  */
@@ -29,6 +29,7 @@ export async function readEarlyConfig(boot: Boot): Promise<string | undefined> {
   const inline = talosMinor(version) >= 8 ? argument("talos.config.inline") : undefined;
   const texts = [
     ...typeof embedded === "string" ? [embedded] : [],
+    ...core.userData === undefined ? [] : [core.userData],
     ...url === "none" ? [] : [await downloadText(url, signal)],
     ...inline === undefined ? [] : [zstdDecompressSync(Uint8Array.fromBase64(inline)).toString()],
   ];

@@ -149,7 +149,7 @@ function publishSystem(boot: Boot): void {
     "PlatformMetadatas.talos.dev",
     "platformmetadata",
     PlatformMetadataSpecSchema,
-    create(PlatformMetadataSpecSchema, { platform: "metal" }),
+    create(PlatformMetadataSpecSchema, { platform: core.platform }),
   );
   resources.put(
     "SecurityStates.talos.dev",
@@ -175,8 +175,8 @@ function publishSystem(boot: Boot): void {
 }
 
 /** The kernel command line as the machine shows it. */
-export function kernelCmdline({ kernelArgs }: Boot): string {
-  return `talos.platform=metal console=ttyS0 ${kernelArgs}`.trimEnd();
+export function kernelCmdline({ core, kernelArgs }: Boot): string {
+  return `talos.platform=${core.platform} console=ttyS0 ${kernelArgs}`.trimEnd();
 }
 
 function publishExtensions(boot: Boot): void {

@@ -241,14 +241,14 @@ const START = {
 const NEWER = Deno.env.get("BATUTA_SDK") === "main" ? "main" : "1.9";
 
 const RUNS = [
-  [NEWER, "token", {
+  [NEWER, "token", "user data", {
     ...START,
     "an autoscaler with a role on one cluster adds machines, and removes the one that it names":
       scales,
     "a replacement takes the UUID of a machine that is gone": replaces,
     "a deleted cluster leaves no resources": removesCluster,
   }],
-  ["1.8", "uuid", {
+  ["1.8", "uuid", "kernel arguments", {
     ...START,
     "the only control plane is destroyed after its successor has joined": replacesControlPlane,
     "a deleted cluster leaves no resources": removesCluster,
@@ -256,7 +256,7 @@ const RUNS = [
   }],
 ] as const;
 
-for (const [release, binding, steps] of RUNS) {
+for (const [release, binding, join, steps] of RUNS) {
   providerTest(`a provider on SDK ${release} that binds its machines by ${binding}`, async (t) => {
     const program = await buildSdk(release);
     await using cleanup = new AsyncDisposableStack();
@@ -268,6 +268,7 @@ for (const [release, binding, steps] of RUNS) {
         ...await site.register("lab"),
         SITE: url,
         BIND: binding,
+        JOIN: join,
       }),
     );
     await inSteps(t, { ...site, cloud, provider }, steps);

@@ -47,8 +47,14 @@ func (do cloud) ProvisionSteps() []provision.Step[*record] {
 	return []provision.Step[*record]{
 		provision.NewStep("create", func(ctx context.Context, _ *zap.Logger, p provision.Context[*record]) error {
 			name := p.GetRequestID()
+			patch := "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: " + name + "\n"
 
-			uuid, err := do("create", name, strings.Join(p.ConnectionParams.KernelArgs, " "))
+			join := strings.Join(p.ConnectionParams.KernelArgs, " ")
+			if os.Getenv("JOIN") == "user data" {
+				join = p.ConnectionParams.JoinConfig + "---\n" + patch
+			}
+
+			uuid, err := do("create", name, join)
 			if err != nil {
 				return provision.NewRetryError(err, time.Second)
 			}
@@ -59,7 +65,6 @@ func (do cloud) ProvisionSteps() []provision.Step[*record] {
 				p.SetMachineUUID(strings.ToUpper(uuid))
 			}
 
-			patch := "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: " + name + "\n"
 			if err = p.CreateConfigPatch(ctx, "000-hostname-"+name, []byte(patch)); err != nil {
 				return provision.NewRetryError(err, time.Second)
 			}
