@@ -4,6 +4,7 @@
 
 import { Command, InvalidArgumentError, Option } from "commander";
 import { DISTRIBUTION_IDS } from "../../lang/distribution.ts";
+import { collect } from "../repeated_option.ts";
 import { ALT_VERSIONS, TALOS_VERSIONS } from "./config.ts";
 import type { LabOptions } from "./run.ts";
 
@@ -32,6 +33,11 @@ export function labCommand(): Command {
     .option("--no-cluster", "start without the cluster of docs/examples/cluster.yaml")
     .option("--standalone", "also run a self-managed cluster of three machines, to try adopting it")
     .option("--api-bind <host:port>", "address of the API (default: 127.0.0.1:8080)", hostPort)
+    .option(
+      "--browser-origin <origin>",
+      "let pages of this origin, such as Headlamp's, call the API (repeatable)",
+      collect,
+    )
     .option(
       "--state <kind>",
       "where to store the state: memory or sqlite (both deleted at exit), or a directory to keep",

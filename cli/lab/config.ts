@@ -55,7 +55,7 @@ async function findDictionary(): Promise<string | undefined> {
 
 /** Creates the lab's directory and its server configuration. */
 export async function prepareLab(
-  { state, apiBind, logLevel, download = true, auth = false, tls = false, distribution }: {
+  { state, apiBind, logLevel, download = true, auth = false, tls, distribution, browserOrigin }: {
     readonly distribution?: DistributionId;
     readonly state: string;
     /** False keeps the server from downloading the dictionary of compressed fields. */
@@ -63,6 +63,7 @@ export async function prepareLab(
     readonly auth?: boolean;
     readonly tls?: boolean;
     readonly apiBind?: string;
+    readonly browserOrigin?: readonly string[];
     readonly logLevel: string;
   },
 ): Promise<LabSetup> {
@@ -80,6 +81,7 @@ export async function prepareLab(
       bindAddress: apiBind ?? DEFAULT_API_BIND,
       // An explicit --api-bind counts as consent to listen on a public address.
       allowPublicBind: apiBind !== undefined,
+      browserOrigins: browserOrigin,
       ...(tls ? { tls: { enabled: true } } : {}),
     },
     auth: { enabled: auth },

@@ -48,3 +48,14 @@ Deno.test("prepareLab() gives two labs different ports for their Kubernetes prox
   }
   assert.match(addresses.join(" "), /^127\.0\.0\.1:(?!8095 )\d+ \[::1\]:(?!8095$)\d+$/);
 });
+
+Deno.test("prepareLab() allows the given browser origins", async () => {
+  const { parseConfig } = await import("../../server/config/parse_config.ts");
+  const { directory, document } = await prepareLab({
+    state: "memory",
+    logLevel: "error",
+    browserOrigin: ["http://localhost:4466/"],
+  });
+  await Deno.remove(directory, { recursive: true });
+  assert.deepEqual(parseConfig(document).api.browserOrigins, ["http://localhost:4466"]);
+});

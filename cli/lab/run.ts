@@ -52,6 +52,8 @@ export interface LabOptions {
   readonly cluster: boolean;
   /** The API's `host:port`. By default the API listens only on loopback. */
   readonly apiBind?: string;
+  /** The value of `api.browserOrigins`. */
+  readonly browserOrigin?: readonly string[];
   /** `memory`, `sqlite`, or a directory that keeps the state. */
   readonly state: string;
   /** The directory of the real Kubernetes binaries; false for `--no-kubernetes`. */
