@@ -114,6 +114,25 @@ Deno.test("the plug-in for Headlamp", { ignore: !HAS_BROWSER }, async (t) => {
     await page.getByText("None of your machines").waitFor();
   });
 
+  await t.step("the section of a node takes no shortcuts", async () => {
+    const isLeftAlone = await page.evaluate(`document.body.dispatchEvent(
+      new KeyboardEvent("keydown", { key: "w", bubbles: true, cancelable: true }))`);
+    strictEqual(isLeftAlone, true);
+  });
+
+  await t.step("the sidebar of a cluster links to the pages", async () => {
+    const links = page.getByRole("navigation", { name: "Headlamp" }).getByRole("link");
+    deepStrictEqual(await links.allInnerTexts(), ["Fleet", "Machines"]);
+  });
+
+  await t.step("a page fills the space that Headlamp gives it", async () => {
+    await page.goto(`${origin}/batuta/`);
+    deepStrictEqual(
+      await page.locator(".batuta").boundingBox(),
+      await page.getByRole("main").boundingBox(),
+    );
+  });
+
   await t.step("a revoked key leads back to the form, and disconnecting revokes", async () => {
     await page.goto(`${origin}/batuta/`);
     deepStrictEqual(keys().map(({ spec }) => spec.identity?.email), ["operator@example.org"]);

@@ -70,6 +70,10 @@ function LoggedIn(
         else if (!replace) open(`${url}/ui${to}`, "_blank", "noreferrer");
       },
     }), [login]);
+  // A section takes no shortcuts: the keys belong to the Headlamp page around it.
+  useLayoutEffect(() => {
+    host.keyboard.choices.set({ hasLetters: path !== undefined, instead: {} });
+  }, [host]);
   const { error } = useStore(host.live.link);
   useEffect(() => {
     if (codeOf(error) === "unauthenticated") void saveLogin({ url, problem: formatError(error) });

@@ -26,6 +26,7 @@ interface PluginLib {
     path: string;
     name: string;
     exact: boolean;
+    isFullWidth: boolean;
     useClusterURL: boolean;
     noAuthRequired: boolean;
     sidebar: { item: string; sidebar: "HOME" };
@@ -38,7 +39,7 @@ interface PluginLib {
       url: string;
       icon: string;
       useClusterURL: boolean;
-      sidebar: "HOME";
+      sidebar: "HOME" | "IN-CLUSTER";
     },
   ): void;
   registerDetailsViewSection(section: (props: { resource: ShownObject }) => ReactNode): void;
