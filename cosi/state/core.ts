@@ -21,6 +21,7 @@ import { type Change, CommitQueue } from "./commit_queue.ts";
 import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
 import { type LoadOptions, loadState } from "./load.ts";
+import { PendingRemovals } from "./pending_removals.ts";
 import { RawResource } from "./raw_resource.ts";
 import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
 import { compileSelection, select } from "./selection.ts";
@@ -119,7 +120,7 @@ class Core implements StateCore {
   readonly #budget: BacklogBudget;
   #closed = false;
   readonly #tables: Tables;
-  readonly #pendingRemovals = new Map<Promise<unknown>, Ref>();
+  readonly #removals = new PendingRemovals();
 
   constructor(
     options: StateOptions,
@@ -188,9 +189,8 @@ class Core implements StateCore {
     return select(this.#tables.find(kind), selection, (found, matcher) => found.filter(matcher));
   }
 
-  isRemovalPending({ namespace, type, id }: Ref): boolean {
-    return this.#pendingRemovals.values()
-      .some((ref) => ref.id === id && ref.type === type && ref.namespace === namespace);
+  isRemovalPending(ref: Ref): boolean {
+    return this.#removals.has(ref);
   }
 
   kinds(): readonly Kind[] {
@@ -252,44 +252,32 @@ class Core implements StateCore {
     const ref = draft.metadata;
     const updated = this.#existing(
       ref,
-      ref.phase === "tearingDown" ? "removal" : "update",
       (stored) => decideUpdate(stored, draft, options, this.#now()),
     );
+    if (ref.phase === "tearingDown") void this.#removals.track(ref, updated);
     if (updated instanceof Promise) return updated.then((resource) => stored(resource, ref));
     return stored(updated, ref);
   }
 
   async teardown(ref: Ref, options: WriteOptions = {}): Promise<boolean> {
-    const marked = await this.#existing(
-      ref,
-      "removal",
-      (stored) => decideTeardown(stored, ref, options, this.#now()),
-    );
+    const write = this.#existing(ref, (old) => decideTeardown(old, ref, options, this.#now()));
+    const marked = await this.#removals.track(ref, write);
     return stored(marked, ref).metadata.finalizers.length === 0;
   }
 
   async destroy(ref: Ref, options: WriteOptions = {}): Promise<void> {
-    await this.#existing(ref, "removal", (stored) => {
-      decideDestroy(stored, ref, options);
-      return undefined;
-    });
+    const write = this.#existing(ref, (stored) => void decideDestroy(stored, ref, options));
+    await this.#removals.track(ref, write);
   }
 
   /** Writes to an existing resource, without creating a table for an unknown kind. */
   #existing(
     ref: Ref,
-    purpose: "update" | "removal",
     decide: (stored: RawResource | undefined) => RawResource | undefined,
   ): RawResource | undefined | Promise<RawResource | undefined> {
     const table = this.#tables.find(ref);
     if (table === undefined) throw notFound(ref);
-    const result = this.#queue.submit(table, ref.id, decide);
-    if (purpose === "removal" && result instanceof Promise) {
-      this.#pendingRemovals.set(result, ref);
-      const forget = () => this.#pendingRemovals.delete(result);
-      result.then(forget, forget);
-    }
-    return result;
+    return this.#queue.submit(table, ref.id, decide);
   }
 
   async teardownAndDestroy(
