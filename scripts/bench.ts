@@ -35,7 +35,7 @@ import { listFiles, ROOT } from "./tree.ts";
 const PART_MS = 570_000;
 
 /** The timeout of one benchmark when sizes are given on the command line, in ms. */
-const SIZED_PART_MS = 3_600_000;
+const SIZED_PART_MS = 7_200_000;
 
 /** No further benchmark starts after this time, in ms. */
 const ALL_MS = 1_800_000;
