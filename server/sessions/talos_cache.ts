@@ -78,7 +78,8 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
   const ending = new Map<string, Promise<void>>();
   const copies = createCachedCopies(options.state);
   const health = createHealthBoard();
-  const starts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
+  const firstStarts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
+  const laterStarts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
   const readings = createSessionStartLimiter({ ...READINGS, clock: options.clock });
   const isObserved = (id: string): boolean => health.get(id)?.reconnecting === false;
   const requests = createCopyRequests({
@@ -86,7 +87,10 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
     isObserved,
     copyRequested: (id) => following.get(id)?.copyRequested?.(),
   });
-  const parts = { options, copies, health, starts, readings, requests };
+  // An observed member is not ready after 20 s without a session, and after a server start the
+  // queue of first sessions can take minutes.
+  const startsOf = (id: string): SessionStartLimiter => isObserved(id) ? laterStarts : firstStarts;
+  const parts = { options, copies, health, startsOf, readings, requests };
   const end = (machineId: string): Promise<void> => {
     const entry = following.get(machineId);
     if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
@@ -152,19 +156,20 @@ interface CacheParts {
   readonly options: TalosCacheOptions;
   readonly copies: ReturnType<typeof createCachedCopies>;
   readonly health: ReturnType<typeof createHealthBoard>;
-  readonly starts: SessionStartLimiter;
+  readonly startsOf: (machineId: string) => SessionStartLimiter;
   readonly readings: SessionStartLimiter;
   readonly requests: CopyRequests;
 }
 
 async function followMachine(
   following: Following,
-  { options, copies, health, starts, readings, requests }: CacheParts,
+  { options, copies, health, startsOf, readings, requests }: CacheParts,
 ): Promise<void> {
   const { clock, log } = options;
   const { stop: { signal } } = following;
   let firstMs: number | undefined;
   for (let attempt = 1; !signal.aborted; attempt++) {
+    const starts = startsOf(following.target.machineId);
     const endStart = await starts.begin(signal, { group: following.target.credentials?.ca });
     const { target, isBootStored } = following;
     const { machineId } = target;

@@ -151,3 +151,19 @@ Deno.test("a machine is down only after attempts that span the return of its tun
   nowMs += 40_000;
   await fixture.until(() => fixture.told.at(-1) === "boot-1 down");
 });
+
+Deno.test("a machine's next session does not wait for the first sessions of other machines", async () => {
+  // Start slots never time out here, and turns to read end at once.
+  const sleep = (ms: number, signal?: AbortSignal) =>
+    systemClock.sleep(ms < 10_000 ? 0 : 3_600_000, signal);
+  await using fixture = await startFixture(undefined, { ...systemClock, sleep });
+  const { talosCache, opened } = fixture;
+  talosCache.follow(TARGET);
+  await fixture.until(() => fixture.asked() === 1);
+  fixture.answer(0);
+  await fixture.until(() => fixture.told.at(-1) === "boot-1 up");
+  for (let at = 0; at < 200; at++) talosCache.follow({ ...TARGET, machineId: `other-${at}` });
+  talosCache.follow({ ...TARGET, boot: "boot-2" });
+  await fixture.until(() => fixture.asked() > 128 && fixture.asked() === opened.length);
+  deepStrictEqual([opened.length, opened.at(-1)], [130, "boot-2"]);
+});
