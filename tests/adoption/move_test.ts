@@ -37,8 +37,8 @@ import {
   startTestMachine,
   untilInventoried,
 } from "../support/emulated_cluster.ts";
+import { freeUdpPort } from "../support/ports.ts";
 import {
-  freeUdpPort,
   kernelArgs,
   type ServerProcess,
   startServerProcess,

@@ -19,7 +19,7 @@ import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts
 import { normalizeKey, wrapTlsClient } from "../../rpc/stream/tls.ts";
 import { listenTls } from "../../rpc/stream/tls_listener.ts";
 import { endChild } from "../support/child_process.ts";
-import { freeTcpPort } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { COMPRESSION_CASES, INTEROP_CASES } from "./interop/cases.ts";
 import { testService } from "./interop/test_service.ts";
 import { installGo } from "../support/go_program.ts";

@@ -8,7 +8,8 @@ import { systemClock } from "../../base/clock.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { freeTcpPort, startServerProcess } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { startServerProcess } from "../support/server_process.ts";
 import { createMembers } from "./fleet_members.ts";
 import type { Site } from "./fleet_site.ts";
 

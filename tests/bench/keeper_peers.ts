@@ -8,7 +8,7 @@
 
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { runProgram } from "../support/run_program.ts";
 import type { Stack } from "../keeper/harness.ts";
@@ -78,8 +78,8 @@ export async function startSalt(stack: Stack, sids: readonly string[]) {
   const [bin, home, publish_port, ret_port] = [
     await installPeer("salt"),
     `${stack.folder}/salt`,
-    freePort(),
-    freePort(),
+    freeTcpPort(),
+    freeTcpPort(),
   ];
   // The path of a Unix socket is limited to 107 bytes.
   const roots = await Deno.makeTempDir({ dir: "/tmp" });

@@ -10,7 +10,8 @@
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { endChild } from "../support/child_process.ts";
-import { freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
 import { MACHINE_ADDRESS, must, run, startWireguardGo } from "../support/wireguard_go.ts";
 import type { Route } from "./proxy_client.ts";
 import { onProxyCore } from "./proxy_cores.ts";

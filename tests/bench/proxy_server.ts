@@ -25,9 +25,9 @@ import {
   untilInventoried,
 } from "../support/emulated_cluster.ts";
 import { readDirectKubeconfig } from "../support/secured_cluster.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import {
   createResource,
-  freeTcpPort,
   type ServerProcess,
   startServerProcess,
   TALOS_VERSION,

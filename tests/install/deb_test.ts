@@ -10,7 +10,7 @@ import { useFreePorts } from "../support/initialized_config.ts";
 import { HAS_PEBBLE, startPebble } from "../support/pebble.ts";
 import { endChild } from "../support/child_process.ts";
 import { openTerminal } from "../support/terminal.ts";
-import { freeTcpPort, freeUdpPort } from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 import { commandOf, createFirstCluster } from "./first_cluster.ts";
 import { visitKeeperLab } from "./keeper_lab.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";

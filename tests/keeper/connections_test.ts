@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { freePort, startChild } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { startChild } from "../../base/child.ts";
 import { formatError } from "../../base/errors.ts";
 import { findProgram, runProgram, startDaemon } from "../../lab/services/daemon.ts";
 import { closeRedis, openRedis } from "../../soulstack/keeper/cluster/redis.ts";
@@ -65,7 +66,7 @@ async function followRedis(stack: Stack): Promise<void> {
       return heard.has(text);
     });
   };
-  await redis.replicaof("127.0.0.1", freePort());
+  await redis.replicaof("127.0.0.1", freeTcpPort());
   primary = first.socket;
   await untilUsable("the primary became a replica");
   await runProgram("redis-cli", ["-s", socket, "replicaof", "no", "one"]);

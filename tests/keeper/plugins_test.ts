@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { openFolder, statusesOf, task } from "../../soulstack/soul/testing.ts";
 import {
@@ -102,7 +102,7 @@ function writeMachinePrograms(folder: string): void {
 async function startCloud(stack: Stack) {
   const { folder } = stack;
   writeMachinePrograms(folder);
-  const [bootstrap_port, event_stream_port] = [freePort(), freePort()];
+  const [bootstrap_port, event_stream_port] = [freeTcpPort(), freeTcpPort()];
   const keeper = await stack.startKeeper("a", {
     listen: {
       grpc: {

@@ -2,7 +2,8 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert";
 import { existsSync, readdirSync } from "node:fs";
-import { freePort, startChild } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { startChild } from "../../base/child.ts";
 import { writeExecutable } from "../support/program.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
@@ -178,7 +179,7 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
     ignore: !hasProgram("vault"),
     async fn() {
       const [address, token, read] = [
-        `127.0.0.1:${freePort()}`,
+        `127.0.0.1:${freeTcpPort()}`,
         crypto.randomUUID(),
         (name: string) => Deno.readTextFileSync(`${sshd.folder}/${name}`),
       ];

@@ -2,7 +2,7 @@
 
 /** Starts a real Vault with on-disk storage. @module */
 
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { runProgram, startDaemon } from "../../lab/services/daemon.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { issueCertificate, issueSecretId, setUpVault } from "../../soulstack/keeper/vault/setup.ts";
@@ -11,7 +11,7 @@ import type { Stack } from "./harness.ts";
 
 /** Starts and unseals a Vault without mounts. */
 export async function startEmptyVault({ folder, defer }: Stack) {
-  const address = `127.0.0.1:${freePort()}`;
+  const address = `127.0.0.1:${freeTcpPort()}`;
   const env = {
     HOME: folder,
     VAULT_ADDR: `http://${address}`,

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { rootCertificates } from "node:tls";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { findProgram } from "../../lab/services/daemon.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
@@ -51,7 +51,7 @@ stackTest("keeper init --setup", async (stack, t) => {
         setConfigKeys(
           PACKAGED.replaceAll("/etc/keeper", `${folder}/etc`),
           Object.fromEntries(
-            listeners.map((name) => [`listen.${name}.addr`, `127.0.0.1:${freePort()}`]),
+            listeners.map((name) => [`listen.${name}.addr`, `127.0.0.1:${freeTcpPort()}`]),
           ),
         ),
       );

@@ -9,7 +9,7 @@
 
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { runProgram } from "../support/run_program.ts";
 import type { Stack } from "./harness.ts";
 import { startProcess } from "./processes.ts";
@@ -23,7 +23,7 @@ export const HAS_SSHD = existsSync(SSHD);
  * `hasHomePerKey` leaves that to the `environment` options in the file `user.pub`.
  */
 export async function startSshd(stack: Stack, { hasHomePerKey = false } = {}) {
-  const [folder, port, user] = [`${stack.folder}/ssh`, freePort(), userInfo().username];
+  const [folder, port, user] = [`${stack.folder}/ssh`, freeTcpPort(), userInfo().username];
   const home = `${folder}/home`;
   await Deno.mkdir(home, { recursive: true, mode: 0o700 });
   if (Deno.uid() === 0) await Deno.mkdir("/run/sshd", { recursive: true });

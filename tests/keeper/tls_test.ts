@@ -3,7 +3,7 @@
 /** Tests the Keeper with real Redis servers and Sentinels behind TLS, and with client certificates. @module */
 
 import assert from "node:assert/strict";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { formatError } from "../../base/errors.ts";
 import { logIn } from "../../cli/soulctl/credentials.ts";
 import { createAuthority } from "../../lab/services/authority.ts";
@@ -32,7 +32,7 @@ async function writeCertificates({ folder }: Stack, name: string) {
 stackTest("a Keeper follows a Sentinel to the new primary, over TLS", async (stack) => {
   const tls = await writeCertificates(stack, "redis");
   const start = async (lines: string, ...flags: string[]) => {
-    const [port, file] = [freePort(), await Deno.makeTempFile({ dir: stack.folder })];
+    const [port, file] = [freeTcpPort(), await Deno.makeTempFile({ dir: stack.folder })];
     Deno.writeTextFileSync(
       file,
       `bind 127.0.0.1\nport 0\ntls-port ${port}\ndir ${stack.folder}\ntls-replication yes
@@ -60,7 +60,7 @@ stackTest("a Keeper follows a Sentinel to the new primary, over TLS", async (sta
     tls: { enabled: true, ...tls },
     sentinel: {
       master_name: "main",
-      addrs: [`127.0.0.1:${freePort()}`, `127.0.0.1:${sentinel.port}`],
+      addrs: [`127.0.0.1:${freeTcpPort()}`, `127.0.0.1:${sentinel.port}`],
       password_ref: `${password_ref}#other`,
     },
   };

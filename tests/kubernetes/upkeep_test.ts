@@ -29,7 +29,8 @@ import { listenTcp } from "../../rpc/stream/tcp.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { edit } from "../support/edit.ts";
 import { CLUSTER, createCluster, DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { createResource, freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { createResource, within } from "../support/server_process.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 

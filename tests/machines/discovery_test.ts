@@ -14,7 +14,8 @@ import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { bundleOfSecrets } from "../../talos/config/secrets/bundle.ts";
 import { createCluster, DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { freeTcpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 import { buildMachinery } from "../configuration/machinery.ts";
 

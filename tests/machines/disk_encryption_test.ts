@@ -34,9 +34,8 @@ import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 import {
-  freeTcpPort,
-  freeUdpPort,
   JOIN_TOKEN,
   kernelArgs,
   RECENT_TALOS_VERSION,

@@ -39,12 +39,8 @@ import { tokenlessSchematic } from "../../server/machine_services/netboot/schema
 import { createBootTokens } from "../../server/machine_services/netboot/tokens.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
-import {
-  freeTcpPort,
-  RECENT_TALOS_VERSION,
-  TALOS_VERSION,
-  within,
-} from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { RECENT_TALOS_VERSION, TALOS_VERSION, within } from "../support/server_process.ts";
 
 async function start(cleanup: AsyncDisposableStack, netboot: object = {}, more: object = {}) {
   const bindAddress = `127.0.0.1:${freeTcpPort()}`;

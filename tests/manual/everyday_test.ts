@@ -10,7 +10,8 @@ import { createRemoteState } from "../../cosi/remote/client.ts";
 import { planSync } from "../../templates/change_set.ts";
 import { readExisting } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
-import { freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
 import { openShell, type Shell } from "../support/manual_shell.ts";
 
 const UUID = /[\da-f]{8}-[\da-f-]{27}/;

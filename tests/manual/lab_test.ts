@@ -7,7 +7,7 @@ import { ok } from "node:assert/strict";
 import { join } from "node:path";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
-import { freeTcpPort } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { type Block, hasResources, type Page, readPages } from "../support/manual_pages.ts";
 import { openShell, type Shell } from "../support/manual_shell.ts";
 

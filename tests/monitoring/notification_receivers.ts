@@ -9,7 +9,8 @@ import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts
 import { endChild } from "../support/child_process.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
 
 const ALERTMANAGER = "prometheus-alertmanager";
 /** Debian's Python modules are installed only for this interpreter. */

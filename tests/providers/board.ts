@@ -6,7 +6,7 @@ import { writeProgram } from "../../base/write_program.ts";
 import { emptyDisk } from "../../lab/disk.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
-import { freeUdpPort } from "../support/server_process.ts";
+import { freeUdpPort } from "../support/ports.ts";
 import { Program } from "./programs.ts";
 
 /** The BMC reads and writes the power as a file. */

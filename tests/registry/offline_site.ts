@@ -5,7 +5,8 @@
 import { silentLogger } from "../../base/log.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
-import { freeTcpPort, freeUdpPort, JOIN_TOKEN } from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
+import { JOIN_TOKEN } from "../support/server_process.ts";
 import { OFFLINE_FACTORY } from "../support/small_bundle.ts";
 
 /** The bundles belong in `DIRECTORY/registry`. `registry` adds keys to that section. */

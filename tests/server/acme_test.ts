@@ -21,7 +21,8 @@ import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";
 import { createCa, issueCertificate } from "../../talos/config/secrets/pki.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
 import { HAS_PEBBLE, type Pebble, startPebble } from "../support/pebble.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 

@@ -26,12 +26,8 @@ import {
   startTestMachine,
   untilInventoried,
 } from "../support/emulated_cluster.ts";
-import {
-  freeTcpPort,
-  type ServerProcess,
-  startServerProcess,
-  within,
-} from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { type ServerProcess, startServerProcess, within } from "../support/server_process.ts";
 
 const WARNING = "no longer configured";
 

@@ -12,7 +12,7 @@ import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../rpc/stream/tls.ts";
 import { acmeNamesOf } from "../../server/config/api_url.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { freeTcpPort } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { startSecured } from "../support/secured_server.ts";
 
 Deno.test("clients keep working at a former URL and are listed, and browsers are redirected", async () => {

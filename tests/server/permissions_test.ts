@@ -9,7 +9,7 @@ import { realPathOf } from "../../cosi/store/real_path.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { serverPermissionsOf } from "../../server/config/permissions.ts";
 import { HAS_PEBBLE, startPebble } from "../support/pebble.ts";
-import { freeTcpPort, freeUdpPort } from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 import { batutaIn, makeHome } from "../support/sign_in_server.ts";
 
 /** Writes the key and returns the configuration of a server whose data is in `HOME/data`. */

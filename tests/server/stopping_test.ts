@@ -12,7 +12,8 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { hasProgram } from "../support/run_program.ts";
 import { startSecured } from "../support/secured_server.ts";
-import { createResource, freeTcpPort } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { createResource } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 
 async function start(cleanup: AsyncDisposableStack, home: string, store: object) {

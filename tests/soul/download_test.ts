@@ -4,7 +4,7 @@
 
 import { strictEqual } from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { freePort } from "../../base/child.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import { converge, openFolder, task } from "../../soulstack/soul/testing.ts";
 import { endChild } from "../support/child_process.ts";
 
@@ -13,7 +13,7 @@ Deno.test("core.url downloads a response without a length from openssl s_server"
   await host.sh(
     "openssl req -x509 -newkey ed25519 -nodes -keyout server.pem -out server.pem -subj /CN=a 2>&1",
   );
-  const address = `127.0.0.1:${freePort()}`;
+  const address = `127.0.0.1:${freeTcpPort()}`;
   await using cleanup = new AsyncDisposableStack();
   const server = new Deno.Command("openssl", {
     args: ["s_server", "-WWW", "-accept", address],

@@ -14,13 +14,8 @@ import { createCa, issueCertificate } from "../../talos/config/secrets/pki.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 import { openTerminal, type Started, type Terminal } from "../support/terminal.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
-import {
-  freeTcpPort,
-  freeUdpPort,
-  JOIN_TOKEN,
-  TALOS_VERSION,
-  within,
-} from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
+import { JOIN_TOKEN, TALOS_VERSION, within } from "../support/server_process.ts";
 import { readExample, replaceTexts } from "../support/manual_pages.ts";
 
 const PAGE = "docs/install/high-availability.md";

@@ -9,7 +9,8 @@ import { match, ok, rejects } from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { endChild } from "../support/child_process.ts";
-import { freeTcpPort, startServerProcess, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { startServerProcess, within } from "../support/server_process.ts";
 import { checkOpensWithoutLoss, checkServerStarts, USER_TYPES } from "../support/stored_state.ts";
 import { releaseTest, run } from "./release.ts";
 

@@ -20,7 +20,7 @@ import { GATEWAY_TYPES } from "../../server/start/gateway.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { getToken, startCluster, startSecuredSite } from "../support/secured_cluster.ts";
 import { startSecured } from "../support/secured_server.ts";
-import { freeTcpPort, freeUdpPort } from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 
 const KEY = new Uint8Array(32).fill(7);
 

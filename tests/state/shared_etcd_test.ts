@@ -24,14 +24,8 @@ import {
 import { hasProgram } from "../support/lab_server.ts";
 import { interrupt, move, untilMovable } from "../support/move_command.ts";
 import { BATUTA } from "../support/program.ts";
-import {
-  freeTcpPort,
-  freeUdpPort,
-  JOIN_TOKEN,
-  kernelArgs,
-  TALOS_VERSION,
-  within,
-} from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
+import { JOIN_TOKEN, kernelArgs, TALOS_VERSION, within } from "../support/server_process.ts";
 import { makeHome, startProgram } from "../support/sign_in_server.ts";
 
 interface Site {

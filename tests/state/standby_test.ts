@@ -5,7 +5,8 @@ import { strictEqual } from "node:assert/strict";
 import { startEtcd } from "../../cosi/store/etcd/child.ts";
 import { endChild } from "../support/child_process.ts";
 import { hasProgram } from "../support/lab_server.ts";
-import { freeTcpPort, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
 import { batutaCommand } from "../support/program.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;

@@ -5,7 +5,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { issueApiServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
-import { freeTcpPort } from "./server_process.ts";
+import { freeTcpPort } from "./ports.ts";
 
 /** How service account tokens are signed and verified. */
 export interface TokenSettings {

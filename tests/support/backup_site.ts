@@ -18,10 +18,10 @@ import {
   isReady,
   untilInventoried,
 } from "./emulated_cluster.ts";
+import { freeTcpPort } from "./ports.ts";
 import {
   createResource,
   ctl,
-  freeTcpPort,
   listResources,
   type ServerProcess,
   TALOS_VERSION,

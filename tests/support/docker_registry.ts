@@ -3,7 +3,8 @@
 /** Runs Debian's `docker-registry` on loopback, as an origin and as a reference. @module */
 
 import { endChild } from "./child_process.ts";
-import { freeTcpPort, within } from "./server_process.ts";
+import { freeTcpPort } from "./ports.ts";
+import { within } from "./server_process.ts";
 
 /** Starts a registry that stores its content below `directory`. */
 export async function startDockerRegistry(

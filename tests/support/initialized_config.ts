@@ -3,7 +3,7 @@
 /** Adapts a configuration that `batuta init` wrote, so that tests can run side by side. @module */
 
 import { parseDocument } from "yaml";
-import { freeTcpPort } from "./server_process.ts";
+import { freeTcpPort } from "./ports.ts";
 
 /**
  * Moves the listeners to free loopback ports, turns off the tunnel and downloads, and sets further

@@ -7,7 +7,8 @@ import { TestBrowser } from "../../access/sign_in/testing.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { useFreePorts } from "./initialized_config.ts";
 import { BATUTA } from "./program.ts";
-import { freeTcpPort, freeUdpPort, JOIN_TOKEN, kernelArgs } from "./server_process.ts";
+import { freeTcpPort, freeUdpPort } from "./ports.ts";
+import { JOIN_TOKEN, kernelArgs } from "./server_process.ts";
 import { ANN, CONFIRM_URL, makeHome, type Program, startProgram } from "./sign_in_server.ts";
 
 /** The server and its operator. */

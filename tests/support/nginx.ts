@@ -11,7 +11,8 @@ import type { SecuredSite } from "./secured_cluster.ts";
 import { startSecured } from "./secured_server.ts";
 import { ANN, startProgram } from "./sign_in_server.ts";
 import { DEADLINE_MS } from "./emulated_cluster.ts";
-import { freeTcpPort, TALOS_VERSION, within } from "./server_process.ts";
+import { freeTcpPort } from "./ports.ts";
+import { TALOS_VERSION, within } from "./server_process.ts";
 import { openTerminal } from "./terminal.ts";
 
 const PAGE = new URL("../../docs/install/reverse-proxy.md", import.meta.url);

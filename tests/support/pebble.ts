@@ -5,7 +5,8 @@
 import { ensureOwnCertificate } from "../../server/api/own_certificate.ts";
 import { hasProgram } from "./run_program.ts";
 import { DEADLINE_MS } from "./emulated_cluster.ts";
-import { freeTcpPort, freeUdpPort, within } from "./server_process.ts";
+import { freeTcpPort, freeUdpPort } from "./ports.ts";
+import { within } from "./server_process.ts";
 import { startProgram } from "./sign_in_server.ts";
 
 export const HAS_PEBBLE = hasProgram("pebble") && hasProgram("pebble-challtestsrv");

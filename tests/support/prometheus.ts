@@ -6,7 +6,8 @@ import { deepStrictEqual } from "node:assert/strict";
 import { startChild } from "../../base/child.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram } from "./run_program.ts";
-import { freeTcpPort, within } from "./server_process.ts";
+import { freeTcpPort } from "./ports.ts";
+import { within } from "./server_process.ts";
 
 /** The folder with the rules and dashboards. */
 export const MONITORING = `${ROOT}/deploy/monitoring`;

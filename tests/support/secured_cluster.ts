@@ -13,7 +13,8 @@ import { createWorld } from "../../lab/world.ts";
 import type { KubeconfigRequestSchema } from "../../proto/gen/omni/management_pb.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "./emulated_cluster.ts";
-import { freeTcpPort, freeUdpPort, TALOS_VERSION, within } from "./server_process.ts";
+import { freeTcpPort, freeUdpPort } from "./ports.ts";
+import { TALOS_VERSION, within } from "./server_process.ts";
 import { type Connection, type Secured, startSecured } from "./secured_server.ts";
 
 /** The server, with a temporary directory that is removed when the server is disposed. */

@@ -12,6 +12,7 @@ import type { State } from "../../cosi/state/state.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { endChild } from "./child_process.ts";
+import { freeTcpPort, freeUdpPort } from "./ports.ts";
 import { batutaCommand, TEST_PROGRAM } from "./program.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
@@ -258,35 +259,6 @@ async function readLines(stream: ReadableStream<Uint8Array>, lines: string[]): P
     lines.push(...parts);
   }
   if (rest !== "") lines.push(rest);
-}
-
-/** A port that nobody listens on at this moment. */
-export function freeTcpPort(): number {
-  return freePort((port) => Deno.listen({ hostname: "127.0.0.1", port }));
-}
-
-/** A UDP port that is free at this moment. */
-export function freeUdpPort(): number {
-  return freePort((port) => Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port }));
-}
-
-// Above the well-known ports and below the ephemeral range, where other tests briefly use thousands
-// of ports.
-const FIRST_PORT = 10_000;
-const LAST_PORT = 32_767;
-
-function freePort(listen: (port: number) => { close(): void }): number {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const [random = 0] = crypto.getRandomValues(new Uint32Array(1));
-    const port = FIRST_PORT + random % (LAST_PORT - FIRST_PORT + 1);
-    try {
-      listen(port).close();
-      return port;
-    } catch (error) {
-      if (!(error instanceof Deno.errors.AddrInUse)) throw error;
-    }
-  }
-  throw new Error("No port is free");
 }
 
 /** The polling interval grows with the wait, because most conditions call the server. */

@@ -11,13 +11,8 @@ import { LABEL_CONTROL_PLANE_ROLE, LABEL_MEM, LABEL_WORKER_ROLE } from "../../re
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
-import {
-  createResource,
-  freeTcpPort,
-  listResources,
-  TALOS_VERSION,
-  within,
-} from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { createResource, listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";

@@ -27,9 +27,9 @@ import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
+import { freeTcpPort } from "../support/ports.ts";
 import {
   createResource,
-  freeTcpPort,
   JOIN_TOKEN,
   kernelArgs,
   listResources,

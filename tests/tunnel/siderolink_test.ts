@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { compileGoTests } from "../support/go_program.ts";
 import { endChild } from "../support/child_process.ts";
-import { freeTcpPort } from "../support/server_process.ts";
+import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 import { batutaCommand } from "../support/program.ts";
 
 /** The Go module asks for this release or a newer one. */
@@ -38,13 +38,6 @@ interface ServerProcess {
   readonly api: string;
   readonly provision: string;
   stop(): Promise<void>;
-}
-
-function freeUdpPort(): number {
-  const socket = Deno.listenDatagram({ hostname: "127.0.0.1", port: 0, transport: "udp" });
-  socket.close();
-  assert.equal(socket.addr.transport, "udp");
-  return (socket.addr as Deno.NetAddr).port;
 }
 
 async function startServerProcess(directory: string): Promise<ServerProcess> {

@@ -37,7 +37,8 @@ import {
   isReady,
   untilInventoried,
 } from "../support/emulated_cluster.ts";
-import { freeTcpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { HAS_BROWSER, launchBrowser, watchForFaults } from "./browser.ts";
 import { BATUTA_IN_SHELL, TEST_PROGRAM } from "../support/program.ts";
 

@@ -2,7 +2,7 @@
 
 /** Browser test steps that set up clusters with forms, templates, git and an adoption. @module */
 
-import { freeTcpPort } from "../../support/server_process.ts";
+import { freeTcpPort } from "../../support/ports.ts";
 import { hasMinio, startMinio } from "../../support/backup_site.ts";
 import type { Ui, UiOptions } from "../harness.ts";
 import { adoptionSteps } from "./adoption.ts";
