@@ -26,6 +26,20 @@ function moduleOf(name: string, url: URL): string {
   return URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
 }
 
+const prestarted = new Map<string, Promise<Worker>>();
+
+/**
+ * Starts a worker for the next {@linkcode startWorker} of this name. It must ignore a `null` message.
+ *
+ * In Deno 2.9, a worker of a worker waits 500 ms for a debugger before it loads, and again before
+ * its first message. This lets those waits overlap with other work.
+ */
+export function prestartWorker(name: string, url: URL): void {
+  const starting = spawn(name, url, {});
+  starting.then((worker) => worker.postMessage(null), () => {/* `startWorker` reports it. */});
+  prestarted.set(name, starting);
+}
+
 /**
  * Starts a worker and waits until it listens.
  *
@@ -33,6 +47,12 @@ function moduleOf(name: string, url: URL): string {
  * @param url The worker's own module, used when the program runs from source.
  */
 export function startWorker(name: string, url: URL, options: WorkerOptions = {}): Promise<Worker> {
+  const starting = prestarted.get(name) ?? spawn(name, url, options);
+  prestarted.delete(name);
+  return starting;
+}
+
+function spawn(name: string, url: URL, options: WorkerOptions): Promise<Worker> {
   const worker = new Worker(moduleOf(name, url), {
     ...options,
     type: "module",

@@ -9,7 +9,7 @@
 
 import { replaceProcessEnvironment, resetEventIntervalForWorkers } from "../base/environment.ts";
 import { createLogger } from "../base/log.ts";
-import { WORKER_READY } from "../base/worker.ts";
+import { prestartWorker, WORKER_READY } from "../base/worker.ts";
 import { parseConfig } from "../server/config/parse_config.ts";
 import type { UiSource } from "../server/ui/files.ts";
 import { sanitizeConsole } from "./output_write.ts";
@@ -42,6 +42,13 @@ async function serve(
   sanitizeConsole();
   resetEventIntervalForWorkers();
   const config = parseConfig(document);
+  // A standby thus also has its tunnel's thread before it takes over.
+  if (config.wireguard.enabled) {
+    prestartWorker("tunnel", new URL("../server/proxy/tunnel_worker.ts", import.meta.url));
+  }
+  if (config.state.kind === "sqlite") {
+    prestartWorker("sqlite", new URL("../cosi/store/sqlite/worker.ts", import.meta.url));
+  }
   const log = createLogger({ level: config.log.level });
   const { startServer } = await import("../server/serve.ts");
   try {

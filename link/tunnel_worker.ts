@@ -9,7 +9,9 @@ import type { ChannelMemory, FromThread, ToThread } from "./tunnel/tunnel_messag
 import type { TunnelNet } from "./tunnel_net.ts";
 
 interface WorkerScope {
-  onmessage: ((event: MessageEvent<ChannelMemory | MessagePort | ToThread[]>) => void) | null;
+  onmessage:
+    | ((event: MessageEvent<ChannelMemory | MessagePort | ToThread[] | null>) => void)
+    | null;
   postMessage(message: FromThread[] | typeof WORKER_READY, transfer?: Transferable[]): void;
 }
 
@@ -27,6 +29,7 @@ function runTunnelWorker(scope: WorkerScope): void {
   let receiver: ChannelReceiver<ToThread> | undefined;
   let host: TunnelHost;
   scope.onmessage = ({ data }) => {
+    if (data === null) return;
     if (Array.isArray(data)) return receiver?.receive(data);
     if (data instanceof MessagePort) return receivePort?.(data, host);
     host = createTunnelHost(createChannelSender<FromThread>({

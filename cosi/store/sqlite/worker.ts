@@ -122,11 +122,12 @@ function reply(request: SqliteRequest): SqliteReply {
 
 function run(): void {
   const scope = self as unknown as {
-    onmessage: (event: MessageEvent<SqliteRequest>) => void;
+    onmessage: (event: MessageEvent<SqliteRequest | null>) => void;
     postMessage(message: unknown, transfer?: Transferable[]): void;
   };
   let handled = 0;
   scope.onmessage = ({ data }) => {
+    if (data === null) return;
     handled++;
     const answer = reply(data);
     const transfer = answer.ok && answer.value !== undefined && "wires" in answer.value
