@@ -203,3 +203,21 @@ Deno.test("a standby discards a copy that it cannot continue", { ignore }, async
     await rejects(standby.takeOver(), /run the newer release/);
   });
 });
+
+Deno.test("a load makes etcd scan each key only a few times", { ignore }, async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup);
+  const ids = Array.from({ length: 4_000 }, (_, at) => `id-${at}`);
+  await site.serve("/large", (state) => Promise.all(ids.map((id) => state.create(draft(id)))));
+  const direct = cleanup.adopt(createEtcdClient(site), (client) => client.close());
+  let scanned = 0;
+  const range: EtcdClient["range"] = async (request) => {
+    scanned += (await direct.range({ ...request, limit: 0n })).kvs.length;
+    return await direct.range(request);
+  };
+  const [layout, codec] = [etcdLayout("/large"), createCodec(KEYS)];
+  const { image } = (await Replica.load({ client: { ...direct, range }, layout, codec })).release();
+  const loaded = (await Array.fromAsync(image.resources)).flat().map(({ metadata }) => metadata.id);
+  deepStrictEqual(loaded.sort(), ids.sort());
+  ok(scanned < 5 * ids.length, `etcd has scanned ${scanned} keys`);
+});

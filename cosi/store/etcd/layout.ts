@@ -42,6 +42,8 @@ export interface EtcdLayout {
   readonly leader: Uint8Array;
   readonly serverName: Uint8Array;
   resource(ref: Ref): Uint8Array;
+  /** The key below which about this share of a kind's resources lie, from 0 to less than 1. */
+  quantile(kind: Kind, share: number): Uint8Array;
   kind(kind: Kind): Uint8Array;
   /** The kind that a per-kind key of Batuta refers to; `undefined` for other keys. */
   kindOf(key: Uint8Array): Kind | undefined;
@@ -65,6 +67,10 @@ export function etcdLayout(prefix: string): EtcdLayout {
     resource: (ref) => {
       const hash = createHash("sha256").update(ref.id).digest("hex");
       return encoder.encode(`${prefix}/${path(ref)}/${hash}`);
+    },
+    quantile: (kind, share) => {
+      const hash = Math.floor(share * 0x1_0000).toString(16).padStart(4, "0");
+      return encoder.encode(`${prefix}/${path(kind)}/${hash}`);
     },
     kind: (kind) => encoder.encode(kinds + path(kind)),
     kindOf(key) {

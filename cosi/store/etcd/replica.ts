@@ -2,6 +2,7 @@
 
 /** The decoded state as of one etcd revision, which a watch can bring up to date. @module */
 
+import { Buffer } from "node:buffer";
 import { isSameBytes } from "../../../base/bytes.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { nextTick } from "../../../base/tick.ts";
@@ -25,6 +26,10 @@ export interface ReplicaSource {
 
 /** The number of keys loaded per page. Decoding one page must not block the event loop for long. */
 const PAGE = 200;
+
+/** The approximate number of keys in one range of a load, and the most ranges of one kind. */
+const RANGE = 5 * PAGE;
+const MAX_RANGES = 1_000;
 
 /** The number of decoded resources that the state takes in one turn of the event loop. */
 const PIECE = 2_000;
@@ -54,8 +59,12 @@ export class Replica {
     replica.#revision = header?.revision ?? 0n;
     for (const pair of kvs) replica.#put(pair);
     replica.#checkFormatAndKey();
-    for await (const page of replica.#pages(replica.#revision)) {
-      for (const pair of page) replica.#put(pair);
+    let start = source.layout.resources;
+    for (const end of replica.#rangeEnds()) {
+      for await (const page of replica.#pages(start, end)) {
+        for (const pair of page) replica.#put(pair);
+      }
+      start = end;
     }
     return replica;
   }
@@ -174,10 +183,25 @@ export class Replica {
     return format;
   }
 
-  /** The stored pairs of all resources as of one revision of etcd. */
-  async *#pages(revision: bigint): AsyncIterable<readonly KeyValue[]> {
-    const end = rangeEnd(this.#layout.resources);
-    let key = this.#layout.resources;
+  /**
+   * Splits the resource keys into adjacent ranges. For every page, etcd counts all keys up to the
+   * end of the range, so paging through a single range would take quadratic time.
+   */
+  #rangeEnds(): Uint8Array[] {
+    const ends = [rangeEnd(this.#layout.resources)];
+    for (const { key, value } of this.#own.values()) {
+      const kind = this.#layout.kindOf(key);
+      if (kind === undefined) continue;
+      // A damaged count is reported after the load.
+      const parts = Math.min(Math.round(decodeNumber(value, 1) / RANGE), MAX_RANGES);
+      for (let at = 0; at < parts; at++) ends.push(this.#layout.quantile(kind, at / parts));
+    }
+    return ends.sort(Buffer.compare);
+  }
+
+  /** The stored pairs of a range, as of the replica's revision. */
+  async *#pages(key: Uint8Array, end: Uint8Array): AsyncIterable<readonly KeyValue[]> {
+    const revision = this.#revision;
     for (let more = true; more;) {
       const page = await this.#client.range({ key, rangeEnd: end, limit: BigInt(PAGE), revision });
       more = page.more;
