@@ -16,9 +16,8 @@ import { writeExecutable } from "../support/program.ts";
 import { createFleet, type Fleet, longestGapMs } from "./failover_fleet.ts";
 import { copyState, type Run, startRun } from "./failover_servers.ts";
 import { cpuMs, median, sized } from "./figures.ts";
+import { BASELINE } from "./fleet_launcher.ts";
 import { show } from "./fleet_site.ts";
-
-const BASELINE = Deno.env.get("BATUTA_BENCH_BASELINE") || undefined;
 
 const CASES = [
   { name: "restart on SQLite", signal: "SIGTERM", hasStandby: false },

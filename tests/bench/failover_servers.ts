@@ -24,9 +24,13 @@ import { within } from "../support/server_process.ts";
 import type { Fleet } from "./failover_fleet.ts";
 import { cpuMs } from "./figures.ts";
 import { untilAll } from "./fleet_client.ts";
+import { BASELINE } from "./fleet_launcher.ts";
 import { HAS_SESSION } from "./fleet_site.ts";
 
 const STEP_MS = 600_000;
+
+/** A standby of 0.2.0 loads the state only when it takes over. */
+const HAS_LOADED = "standby has loaded the state and follows its changes";
 
 /** A server is idle when it uses less than a third of its core for this long, in ms. */
 const IDLE_MS = 600;
@@ -92,7 +96,10 @@ export function startRun(fleet: Fleet, program: string, state: object): Run {
   return {
     pid: child.pid,
     end: (signal) => endChild(child, signal),
-    untilStandby: () => untilLogged("on standby").then(() => untilIdle(child.pid)),
+    untilStandby: async () => {
+      await untilLogged(program === BASELINE ? "on standby" : HAS_LOADED);
+      await untilIdle(child.pid);
+    },
     untilRecovered: async () => {
       await untilLogged("server started");
       await untilSessions(port, fleet.members);
