@@ -57,6 +57,7 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
       for (const { id } of nodes) {
         count += (await operations.cancelReboot({ machine: id })).effects.length;
       }
+      if (count > 0) console.error("A reboot that has already started continues.");
       return console.log(`reboots withdrawn in cluster ${cluster}: ${count}`);
     }
     const ids = nodes.filter(({ annotations }) => !(ANNOTATION_MACHINE_LOCKED in annotations))

@@ -92,7 +92,9 @@ export async function withdrawRequest(operation: Operation, purpose: Purpose): P
 
 /** Withdraws a requested reboot. */
 export async function cancelReboot(operation: Operation): Promise<string[]> {
-  return await withdrawRequest(operation, Purpose.REBOOT) ? ["its reboot is withdrawn"] : [];
+  return await withdrawRequest(operation, Purpose.REBOOT)
+    ? ["its reboot is withdrawn, unless it has already started"]
+    : [];
 }
 
 async function findNode(operation: Operation): Promise<NodeReference> {
