@@ -16,7 +16,8 @@ export const OperationReason = defineReasons({
     severity: "blocked",
     message: (detail: string) => detail,
     description: "The machine class has too few available machines for the machine set.",
-    nextStep: "Add machines that match the machine class, or reduce the size of the machine set.",
+    nextStep:
+      "Add machines that match the class, check its provider if it has one, or shrink the machine set.",
     command: "batuta ctl machine list",
   },
   WaitingToLeave: {
