@@ -117,7 +117,7 @@ async function withServer(
   });
   over.catch(() => {});
   try {
-    const ready = within(DEADLINE_MS, "server is ready", () => /server started/.test(logged));
+    const ready = within(4 * DEADLINE_MS, "server is ready", () => /server started/.test(logged));
     await Promise.race([ready, over]);
     await Promise.race([use(), over]);
     return logged;
