@@ -41,7 +41,7 @@ export function prestartWorker(name: string, url: URL): void {
 }
 
 /**
- * Starts a worker and waits until it listens.
+ * Starts a worker and waits until it listens. A prestarted worker ignores `url` and `options`.
  *
  * @param name The name under which `main.ts` knows the worker.
  * @param url The worker's own module, used when the program runs from source.
