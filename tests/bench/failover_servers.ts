@@ -24,12 +24,10 @@ import { within } from "../support/server_process.ts";
 import type { Fleet } from "./failover_fleet.ts";
 import { cpuMs } from "./figures.ts";
 import { untilAll } from "./fleet_client.ts";
-import { BASELINE } from "./fleet_launcher.ts";
 import { HAS_SESSION } from "./fleet_site.ts";
 
 const STEP_MS = 600_000;
 
-/** A standby of 0.2.0 loads the state only when it takes over. */
 const HAS_LOADED = "standby has loaded the state and follows its changes";
 
 /** A server is idle when it uses less than a third of its core for this long, in ms. */
@@ -60,6 +58,12 @@ export async function copyState({ directory, stateKey }: Fleet, etcd?: string): 
   const place = { endpoints: [etcd], prefix: `/${name}` };
   await importState({ kind: "etcd", tls: {}, ...place }, keys, pieces.flat(), format);
   return { kind: "etcd", etcd: place };
+}
+
+/** Up to 0.2.0, a standby loads the state only when it takes over. */
+async function hasColdStandby(program: string): Promise<boolean> {
+  const { stdout } = await new Deno.Command(program, { args: ["version"] }).output();
+  return /^batuta 0\.[12]\./.test(new TextDecoder().decode(stdout));
 }
 
 /** Starts a server without waiting for it. */
@@ -97,7 +101,7 @@ export function startRun(fleet: Fleet, program: string, state: object): Run {
     pid: child.pid,
     end: (signal) => endChild(child, signal),
     untilStandby: async () => {
-      await untilLogged(program === BASELINE ? "on standby" : HAS_LOADED);
+      await untilLogged(await hasColdStandby(program) ? "on standby" : HAS_LOADED);
       await untilIdle(child.pid);
     },
     untilRecovered: async () => {
