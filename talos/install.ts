@@ -37,6 +37,9 @@ export const CONTAINERD = {
 
 /** The number of installer output lines in an error message. */
 const LAST_LINES = 3;
+const KEPT_OUTPUT_LENGTH = 16_384;
+/** Up to Talos 1.13, a failed installer prints its error, its usage text, and the error again. */
+const USAGE = /^(?:Error: .*\n)?Usage:\n(?:(?: .*|(?:Global )?Flags:|)\n)*/m;
 
 const CALL_TIMEOUT_MS = 30_000;
 const META_NODE_TOKEN = 0x10;
@@ -106,14 +109,16 @@ export function isDataPartition(label: string): boolean {
 export async function followInstaller(
   stream: AsyncIterable<{ readonly progress?: LifecycleServiceInstallProgress | undefined }>,
 ): Promise<{ readonly exitCode: number | undefined; readonly words: string }> {
-  let lines: string[] = [];
+  let output = "";
   let exitCode: number | undefined;
   for await (const { progress } of stream) {
     const response = progress?.response;
     if (response?.case === "exitCode") exitCode = response.value;
-    if (response?.case !== "message" || response.value.trim() === "") continue;
-    lines = [...lines, response.value.trim()].slice(-LAST_LINES);
+    // Talos 1.13 cuts the output into pieces of 512 bytes, not into lines.
+    if (response?.case === "message") output = (output + response.value).slice(-KEPT_OUTPUT_LENGTH);
   }
+  const lines = output.replace(USAGE, "").split("\n").map((line) => line.trim()).filter(Boolean)
+    .slice(-LAST_LINES);
   const how = exitCode === undefined
     ? "did not report an exit code"
     : `ended with code ${exitCode}`;

@@ -8,6 +8,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { talosMinor } from "../../lang/version.ts";
 import {
   ImageService,
   LifecycleService,
@@ -26,13 +27,21 @@ import { publishSystemDisk } from "../resources/volumes.ts";
 const EXIT_INVALID_INPUT = 2;
 const EXIT_FAILED = 7;
 
+/** Older installers fail with code 1 and a usage text, and older hosts cut lines apart. */
+const FIRST_WITH_PLAIN_OUTPUT = 14;
+const USAGE = "Usage:\n  installer install [flags]\n\nGlobal Flags:\n" +
+  ["arch", "config", "disk", "extra-kernel-arg", "force", "meta", "platform", "upgrade", "zero"]
+    .map((flag) => `      --${flag.padEnd(31)}a setting of the installation or upgrade\n`).join("");
+
 type Progress = { progress: MessageInitShape<typeof LifecycleServiceInstallProgressSchema> };
 
-function message(value: string): Progress {
-  return {
+function messages({ version }: Boot, text: string): Progress[] {
+  const piece = talosMinor(version) < FIRST_WITH_PLAIN_OUTPUT ? /.{1,512}/gs : /.*\n/g;
+  return Array.from(`${text}\n`.matchAll(piece), ([value]) => ({
     progress: { response: { case: "message", value } },
-  };
+  }));
 }
+
 function exitCode(value: number): Progress {
   return {
     progress: { response: { case: "exitCode", value } },
@@ -51,7 +60,7 @@ export function lifecycleService(boot: Boot): Service {
       if (!boot.core.hardware.disks.some(({ name }) => `/dev/${name}` === disk)) {
         throw new CodedError("invalidArgument", `install disk "${disk}" does not exist`);
       }
-      yield* streamInstaller(boot, "install", async () => {
+      yield* streamInstaller(boot, "install", image, async () => {
         const installer = await pullInstaller(boot, image);
         // The partition table comes first, and the bootloader last.
         boot.core.disk.partitioned = disk;
@@ -75,7 +84,7 @@ export function lifecycleService(boot: Boot): Service {
       if (systemDiskPath(boot.core.disk) === undefined) {
         throw new CodedError("internal", "system disk not found");
       }
-      yield* streamInstaller(boot, "upgrade", async () => {
+      yield* streamInstaller(boot, "upgrade", image, async () => {
         await boot.core.clock.sleep(boot.core.pace.installMs, boot.signal);
         boot.signal.throwIfAborted();
         if (boot.core.disk.installation === undefined) {
@@ -125,10 +134,11 @@ function checkSource(boot: Boot, image: string): string {
 async function* streamInstaller(
   boot: Boot,
   what: "install" | "upgrade",
+  image: string,
   finish: () => Promise<void>,
 ): AsyncGenerator<Progress> {
-  const ending = runInstaller(boot, what, finish);
-  yield message(`running ${what}`);
+  const ending = runInstaller(boot, what, image, finish);
+  yield* messages(boot, `running ${what}`);
   const last = await ending;
   boot.signal.throwIfAborted();
   yield* last;
@@ -137,15 +147,20 @@ async function* streamInstaller(
 async function runInstaller(
   boot: Boot,
   what: "install" | "upgrade",
+  image: string,
   finish: () => Promise<void>,
 ): Promise<Progress[]> {
   boot.busyWith = what;
   try {
     await finish();
-    return [message(`${what} done`), exitCode(0)];
+    return [...messages(boot, `${what} done`), exitCode(0)];
   } catch (error) {
+    const text = `${what} failed: ${formatError(error)}`;
+    if (talosMinor(readInstallerImage(image)?.version ?? boot.version) < FIRST_WITH_PLAIN_OUTPUT) {
+      return [...messages(boot, `Error: ${text}\n${USAGE}\n${text}`), exitCode(1)];
+    }
     const code = codeOf(error) === "invalidArgument" ? EXIT_INVALID_INPUT : EXIT_FAILED;
-    return [message(`${what} failed: ${formatError(error)}`), exitCode(code)];
+    return [...messages(boot, text), exitCode(code)];
   } finally {
     boot.busyWith = undefined;
   }
