@@ -64,7 +64,7 @@ export async function runKey(id: string, options: KeyOptions, isNew: boolean): P
   console.error(
     `batuta: ${
       hasAccounts ? "" : "the server does not check signatures; "
-    }the key expires in ${seconds} seconds; ` +
+    }the key expires in ${options.ttl}; ` +
       `before then, create a new key and restart the provider with it`,
   );
 }
