@@ -78,7 +78,8 @@ export async function forecast(
   ];
   all.push(...await predictDisruptions(context, all));
   const predicted = [
-    ...new Map(all.map((effect) => [`${effect.ref.id} ${effect.text}`, effect])).values(),
+    ...new Map(all.map((each) => [`${each.ref.id} ${each.text} ${each.machines ?? ""}`, each]))
+      .values(),
   ]
     .sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
   const joining = await checkJoining?.();

@@ -186,7 +186,10 @@ async function resize({ after }: PreviewContext, set: SetResource): Promise<Word
   if (missing === 0) return [];
   const more = counted({ length: missing }, "more machine");
   return demand.isProvided
-    ? [{ text: `Asks the provider of class "${name}" for ${more}.`, weight: Weight.NOTHING }]
+    ? [{
+      text: `Asks the provider of class "${name}" for ${more} in ${id}.`,
+      weight: Weight.NOTHING,
+    }]
     : [{
       text: `${id} will wait for ${more}: ${
         shortage || `class "${name}" has no more free machines`
@@ -288,8 +291,8 @@ function departures(
         ? `Wipes ${counted(machines)} of ${id}.`
         : `Drains and wipes ${counted(machines)} of ${id}${paceOf(disruption.atOnce, machines)}.`,
     },
-    { machines: provided, weight, text: `The provider destroys ${counted(provided)}.` },
-    { machines: lent, weight, text: `The provider wipes all disks of ${counted(lent)}.` },
+    { machines: provided, weight, text: `The provider destroys ${counted(provided)} of ${id}.` },
+    { machines: lent, weight, text: `The provider wipes all disks of ${counted(lent)} of ${id}.` },
     { machines: away, text: `${counted(away)} of ${id} cannot be wiped while not connected.` },
     ...blocker === "" ? [] : [{ text: `The removal from ${id} will wait: ${blocker}.` }],
   ];

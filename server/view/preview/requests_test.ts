@@ -6,13 +6,18 @@ import type { Content } from "../../../cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { KubernetesManifestGroup as Group } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import {
   ANNOTATION_DRY_RUN,
   ANNOTATION_REPLACE,
   LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
@@ -128,4 +133,17 @@ Deno.test("forecast() predicts no loss for a manifest group that only moves in i
   );
   match(await replacedBy("201-cluster-c-db", group("b")), /^DATA_LOSS/);
   match(await replacedBy("201-cluster-c-web", group("a", "other")), /^DATA_LOSS/);
+});
+
+Deno.test("a plan lists the destroyed machines of two sets of the same size", async () => {
+  const words = await wordsOf(Cluster, { spec: {} }, undefined, (before) => {
+    for (const id of ["a", "b"]) {
+      const labels = { [LABEL_CLUSTER]: "x", [LABEL_MACHINE_SET]: id };
+      for (const type of [MachineSet, MachineSetNode, ClusterMachine]) {
+        derive(before, type, id, { spec: {}, labels });
+      }
+      derive(before, MachineStatus, id, { spec: {}, labels: { [LABEL_MACHINE_REQUEST_SET]: id } });
+    }
+  });
+  match(words, /destroys 1 machine of a\..*destroys 1 machine of b\./s);
 });
