@@ -57,6 +57,9 @@ import {
   survey,
 } from "./survey.ts";
 
+/** How long etcd may take to start after the bootstrap, with the pull of its image, in ms. */
+const ETCD_START_MS = 10 * 60_000;
+
 const INPUTS = {
   backupTarget: BACKUP_TARGET,
   current: one(EtcdBackupStatus),
@@ -148,16 +151,13 @@ function planEtcdBackupStatus(
   const intervalMs = backupIntervalMs(cluster.spec, spec);
   if (warning !== undefined) return { ...write, spec, waiting: warning };
   if (intervalMs < 1000) return { ...write, spec };
-  if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) {
-    return {
-      ...write,
-      spec,
-      waiting: ClusterReason.WaitingForDependency("etcd to run before the next backup"),
-    };
-  }
-  const earliestMs = spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;
+  const waiting = ClusterReason.WaitingForDependency("etcd to run before the next backup");
+  if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) return { ...write, spec, waiting };
+  const isPostponed = spec.status === Status.Unknown && spec.lastBackupAttempt !== undefined;
+  const earliestMs = isPostponed || spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;
   const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
   if (retryAfterMs <= 0) return begin;
+  if (isPostponed) return { ...write, spec, retryAfterMs, waiting };
   return {
     ...write,
     spec,
@@ -174,6 +174,12 @@ async function findLast(ports: Ports, { backupTarget, nowMs }: BackupFacts, sign
   return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
 }
 
+/** Talos answers the bootstrap before etcd runs, so the first scheduled backup comes too early. */
+function mayWaitForEtcd({ bootstrap, current, manual, nowMs }: BackupFacts): boolean {
+  return manual === undefined && current?.spec.lastBackupTime === undefined &&
+    bootstrap !== undefined && Math.abs(nowMs - writtenMs(bootstrap.metadata)) < ETCD_START_MS;
+}
+
 async function backUp(
   ports: Ports,
   cluster: Resource<typeof Cluster>,
@@ -181,8 +187,12 @@ async function backUp(
   signal: AbortSignal,
 ) {
   const [archive, { uuid }] = openBackupTarget(ports, facts.backupTarget);
+  const sources = await findSources(ports, facts, signal).catch((error) => {
+    if (!mayWaitForEtcd(facts)) throw error;
+  });
+  if (sources === undefined) return { status: Status.Unknown };
   const failures: unknown[] = [];
-  for (const source of await findSources(ports, facts, signal)) {
+  for (const source of sources) {
     const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal).catch((
       error,
     ) => void failures.push(error));
