@@ -84,9 +84,7 @@ export function mergeKubeconfig(
     );
     const server = at < 0 ? undefined : entries.getIn([at, "cluster", "server"]);
     // Other contexts may use that cluster, and would send their credentials to another host.
-    if (
-      !force && server !== undefined && hostOf(server) !== hostOf(added.clusters[0].cluster.server)
-    ) {
+    if (!force && server !== undefined && !isSameHost(server, added.clusters[0].cluster.server)) {
       throw new CodedError(
         "alreadyExists",
         `Cannot merge into kubeconfig "${path}": its cluster "${entry.get("name")}" is at ${
@@ -106,6 +104,12 @@ export function mergeKubeconfig(
   // `kubectl` would parse a file that starts with a brace as JSON.
   if (isMap(document.contents)) document.contents.flow = false;
   replacePrivateFile(path, document.toString({ lineWidth: 0, indentSeq: false }));
+}
+
+/** The lab is at 127.0.0.1 without accounts, and at localhost with them. */
+function isSameHost(a: unknown, b: unknown): boolean {
+  const hosts = [hostOf(a), hostOf(b)];
+  return hosts[0] === hosts[1] || hosts.includes("localhost") && hosts.includes("127.0.0.1");
 }
 
 function hostOf(server: unknown): string {

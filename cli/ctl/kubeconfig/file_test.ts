@@ -25,11 +25,11 @@ contexts:
   context: {cluster: a, user: a, namespace: shop}
 `;
 
-function merged(content: string | Uint8Array, force = false): string {
+function merged(content: string | Uint8Array, force = false, added = ADDED): string {
   const path = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(path, Buffer.from(content));
-    mergeKubeconfig(readKubeconfig(path), ADDED, force);
+    mergeKubeconfig(readKubeconfig(path), added, force);
     return Deno.readTextFileSync(path);
   } finally {
     Deno.removeSync(path);
@@ -75,6 +75,18 @@ Deno.test("mergeKubeconfig() rejects invalid or conflicting files without quotin
   const taken = OTHER.replace('"no"', "a");
   throws(() => merged(taken), /is at other.test; replace it with --force/);
   deepStrictEqual(parse(merged(taken, true)).clusters, ADDED.clusters);
+});
+
+Deno.test("mergeKubeconfig() takes localhost and 127.0.0.1 for the same host", () => {
+  const at = (host: string): Kubeconfig => ({
+    ...ADDED,
+    clusters: [{ name: "a", cluster: { server: `https://${host}:8095` } }],
+  });
+  const replaced = (before: string, after: string) =>
+    parse(merged(merged("", false, at(before)), false, at(after))).clusters;
+  deepStrictEqual(replaced("127.0.0.1", "localhost"), at("localhost").clusters);
+  deepStrictEqual(replaced("localhost", "127.0.0.1"), at("127.0.0.1").clusters);
+  throws(() => replaced("localhost", "localhost.test"), /is at localhost;/);
 });
 
 Deno.test("chooseKubeconfig() takes the first file of a list that exists, else the last", () => {
