@@ -3,7 +3,6 @@
 /** The figures at the top of a cluster's overview: machines, API, etcd and the last backup. @module */
 
 import { instantMs, type LiveView } from "../../../cosi/resource.ts";
-import { printDuration } from "../../../lang/duration.ts";
 import type { Etcd } from "../../../proto/gen/batuta/usage_pb.ts";
 import {
   backupIntervalMs,
@@ -20,6 +19,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Time } from "../../core/parts/text.tsx";
 import { bytes, count, formatList } from "../../core/text/format.ts";
 import { useClusterView } from "./cluster_view.ts";
+import { formatDurationField } from "./duration_field.ts";
 import { formatHealthyCount } from "./health.ts";
 
 const TYPES = { named: [Cluster, ClusterStatus, KubernetesStatus, EtcdBackupStatus], labelled: [] };
@@ -102,7 +102,9 @@ function LastBackup({ id, view }: { readonly id: string; readonly view: LiveView
   const problem = status?.spec.error
     ? "The last attempt failed"
     : cluster && backupOverdueMs(cluster, status) < Date.now() && "Overdue";
-  const schedule = intervalMs > 0 ? `Every ${printDuration(intervalMs / 1000)}` : "No schedule";
+  const schedule = intervalMs > 0
+    ? `Every ${formatDurationField(intervalMs / 1000)}`
+    : "No schedule";
   return (
     <Stat
       label="Last backup"
