@@ -8,6 +8,7 @@
 
 import { CodedError } from "../../base/errors.ts";
 import { asText, asTrees, valueAt } from "../../kubernetes/objects.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { servePeers } from "../api/apid.ts";
 import { apidCertificate } from "../api/apid_certificate.ts";
 import { applyTo } from "./activate.ts";
@@ -62,6 +63,8 @@ export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   spawn("time", () => synchronizeTime(boot));
   if (!isConfigured(boot)) await waitForConfig(boot);
   if (!boot.hasSeenMeta && !isRecentTalos(boot.version)) {
+    // From Talos 1.13 on, the API also answers during the installation.
+    if (talosMinor(boot.version) >= 13) spawn("apid certificate", () => apidCertificate(boot));
     try {
       await inSequence(boot, "install", () => install(boot));
     } catch (error) {
@@ -127,6 +130,8 @@ async function install(boot: Boot): Promise<void> {
   if (failsAt(core, image, "install")) {
     // The partition table comes first, and the bootloader last.
     core.disk.partitioned = disk;
+    publishSystemDisk(boot);
+    await core.clock.sleep(core.pace.installMs, boot.signal);
     throw new CodedError("unknown", "mkfs.xfs: pwrite failed: Input/output error");
   }
   core.disk.installation = { disk, image, ...installer };

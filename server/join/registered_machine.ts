@@ -63,7 +63,8 @@ export function readRegisteredMachine(
       return fingerprintOfToken(state, id) !== "" || storedCards(state, id).length > 0;
     },
     get isInstalled() {
-      return isInstalled(state, id, annotations);
+      const isProved = ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN in annotations;
+      return isInstalled(state, id, annotations) && (isProved || !hasFailedToInstall(state, id));
     },
     get isMember() {
       return isMember(state, id);
@@ -96,6 +97,15 @@ export function isBeingInstalled(state: StateCore, machineId: string): boolean {
   const status = peekResource(state, MaintenanceTaskStatus, machineId)?.spec;
   return status?.step === Step.INSTALL &&
     Boolean(peekResource(state, MaintenanceTask, machineId)?.spec.disk);
+}
+
+/**
+ * Whether the installation has failed, so that a reported system disk has no node token. Network
+ * boot must not use this: Talos would take the incomplete system for installed, and run on it.
+ */
+function hasFailedToInstall(state: StateCore, machineId: string): boolean {
+  const installation = peekResource(state, MachineInstallation, machineId)?.spec;
+  return installation?.systemDisk === "" && installation.error !== "";
 }
 
 /** Whether the machine is a member of a cluster or is assigned to a machine set. */

@@ -102,10 +102,14 @@ Deno.test("a failed installation shows the machine's error and is retried", asyn
 fullTest(
   "a machine whose own installer fails after partitioning is installed after a reset",
   async () => {
-    await using server = await startServerProcess();
-    await using machine = await joinedMachine(server);
+    await using server = await startServerProcess({ versions: { "1.13.9": ["1.34.1"] } });
+    // This version reports the incomplete system disk before it fails.
+    await using machine = await joinedMachine(server, {
+      talosVersion: "v1.13.9",
+      pace: { ...paceAt(50), installMs: 2_000 },
+    });
     machine.quirks.badImages = { installer: "install" };
-    await createCluster(server.state, machine.uuid, TALOS_VERSION);
+    await createCluster(server.state, machine.uuid, "1.13.9");
     await within(DEADLINE_MS, "the failure is shown", async () => {
       const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
       return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
