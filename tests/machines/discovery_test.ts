@@ -58,6 +58,7 @@ async function configFor(directory: string, endpoint: string) {
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
     imageFactory: { baseUrl: "http://127.0.0.1:1", pxeBaseUrl: "http://127.0.0.1:1" },
     state: { sqlite: { path: `${directory}/state.sqlite` }, key: { file: `${directory}/key` } },
+    machineStore: { path: `${directory}/machines.sqlite` },
     talosVersions: [{ version: TALOS_VERSION, kubernetes: ["1.34.1"] }],
     serviceAccountKeyType: "ecdsa-p256",
     discovery: { enabled: true, bindAddress: endpoint },

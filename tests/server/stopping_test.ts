@@ -24,6 +24,7 @@ async function start(cleanup: AsyncDisposableStack, home: string, store: object)
       api: { bindAddress: "127.0.0.1:0", tls: { enabled: true }, directory: `${home}/api` },
       kubernetesProxy: { bindAddress: proxy },
       state: { ...store, key: { file: `${home}/key` } },
+      machineStore: { path: `${home}/machines.sqlite` },
       audit: { path: `${home}/audit.sqlite` },
     }),
   );
