@@ -43,7 +43,7 @@ async function startCluster(controlPlanes: number, workers: number, quirks: Part
     { length: controlPlanes + workers },
     () => cleanup.use(startTestMachine(server, world, { quirks })),
   );
-  for (const { uuid } of machines) await untilInventoried(server.state, uuid);
+  for (const { uuid } of machines) await untilInventoried(server.state, uuid, quirks);
   const ids = machines.map(({ uuid }) => uuid);
   await createCluster(server.state, ids.slice(0, controlPlanes), ids.slice(controlPlanes));
   await createResource(server.state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });

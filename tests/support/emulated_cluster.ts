@@ -83,13 +83,17 @@ export async function isReady(state: State): Promise<boolean> {
   return statuses.some(({ spec }) => spec.ready);
 }
 
-/** Waits until a machine can be taken into a cluster. */
-export async function untilInventoried(state: State, machineId: string): Promise<void> {
+/** Waits until a machine can be taken into a cluster. Only status events report its stage. */
+export async function untilInventoried(
+  state: State,
+  machineId: string,
+  { losesStatusEvents = false } = {},
+): Promise<void> {
   await within(DEADLINE_MS, "the machine is inventoried", async () => {
     const statuses = await listResources(state, MachineStatus);
     return statuses.some(({ metadata, spec }) =>
       metadata.id === machineId && (spec.hardware?.blockdevices.length ?? 0) > 0 &&
-      (spec.maintenance || spec.cluster !== "")
+      (losesStatusEvents || spec.maintenance || spec.cluster !== "")
     );
   });
 }
