@@ -99,29 +99,31 @@ Deno.test("a failed installation shows the machine's error and is retried", asyn
   await untilReady(state);
 });
 
-fullTest(
-  "a machine whose own installer fails after partitioning is installed after a reset",
-  async () => {
-    await using server = await startServerProcess({ versions: { "1.13.9": ["1.34.1"] } });
-    // This version reports the incomplete system disk before it fails.
-    await using machine = await joinedMachine(server, {
-      talosVersion: "v1.13.9",
-      pace: { ...paceAt(50), installMs: 2_000 },
-    });
-    machine.quirks.badImages = { installer: "install" };
-    await createCluster(server.state, machine.uuid, "1.13.9");
-    await within(DEADLINE_MS, "the failure is shown", async () => {
-      const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
-      return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
-    });
-    strictEqual(machine.calls.get("Bootstrap"), undefined);
-    machine.quirks.badImages = {};
-    await machine.powerOff();
-    delete machine.disk.partitioned;
-    machine.powerOn();
-    await untilReady(server.state);
-  },
-);
+// Only Talos 1.13 reports the incomplete system disk before it fails.
+for (const version of [TALOS_VERSION, "1.13.9"]) {
+  fullTest(
+    `a ${version} machine whose own installer fails after partitioning is installed after a reset`,
+    async () => {
+      await using server = await startServerProcess({ versions: { [version]: ["1.34.1"] } });
+      await using machine = await joinedMachine(server, {
+        talosVersion: `v${version}`,
+        pace: { ...paceAt(50), installMs: 2_000 },
+      });
+      machine.quirks.badImages = { installer: "install" };
+      await createCluster(server.state, machine.uuid, version);
+      await within(DEADLINE_MS, "the failure is shown", async () => {
+        const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
+        return /a disk that cannot boot: install: .*Input\/output error/.test(explained);
+      });
+      strictEqual(machine.calls.get("Bootstrap"), undefined);
+      machine.quirks.badImages = {};
+      await machine.powerOff();
+      delete machine.disk.partitioned;
+      machine.powerOn();
+      await untilReady(server.state);
+    },
+  );
+}
 
 fullTest("`machine install` follows the installation across a server restart", async () => {
   await using server = await startServerProcess();
