@@ -51,6 +51,15 @@ Deno.test("chooseSettings() asks for what the flags leave open, and again after 
   }
 });
 
+Deno.test("chooseSettings() names only the factory of --image-factory in its question", () => {
+  let asked = "";
+  chooseSettings({ domain: DOMAIN, acme: false, imageFactory: "https://a.example" }, (question) => {
+    asked += question;
+    return "";
+  });
+  deepStrictEqual([...new Set(asked.match(/https:\S+/g))], ["https://a.example"]);
+});
+
 Deno.test("renderConfig() writes a valid configuration for each choice", () => {
   const plain = configOf({});
   ok(plain.auth.enabled && !plain.acme.enabled);

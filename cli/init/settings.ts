@@ -60,13 +60,15 @@ function parseAgreement(text: string): boolean {
   throw invalid(`Answer "y" or "n": got ${JSON.stringify(text)}`);
 }
 
-const DISTRIBUTION_QUESTION = [
-  "Which distribution will the machines run?",
-  ...Object.entries(DISTRIBUTIONS).map(([id, { name, factory }]) =>
-    `  ${id.padEnd(5)}  ${name}, with images from ${factory}`
-  ),
-  "Distribution [talos]:",
-].join("\n");
+function distributionQuestion(ownFactory: string | undefined): string {
+  return [
+    "Which distribution will the machines run?",
+    ...Object.entries(DISTRIBUTIONS).map(([id, { name, factory }]) =>
+      `  ${id.padEnd(5)}  ${name}, with images from ${ownFactory ?? factory}`
+    ),
+    "Distribution [talos]:",
+  ].join("\n");
+}
 
 const ACME_QUESTION =
   "Let's Encrypt can issue the TLS certificate if it reaches this host on port 80 and you accept\n" +
@@ -93,8 +95,13 @@ export function chooseSettings(flags: Flags, ask: Ask | undefined): Settings {
     }
   };
   const domain = choose(flags.domain, "DNS name of this server:", parseDomain);
-  const distribution = choose(flags.distribution, DISTRIBUTION_QUESTION, parseDistribution);
-  const factory = flags.imageFactory?.trim() ?? DISTRIBUTIONS[distribution].factory;
+  const ownFactory = flags.imageFactory?.trim();
+  const distribution = choose(
+    flags.distribution,
+    distributionQuestion(ownFactory),
+    parseDistribution,
+  );
+  const factory = ownFactory ?? DISTRIBUTIONS[distribution].factory;
   const hasAcmeFlags = (flags.acmeEmail ?? flags.acmeDirectory) !== undefined;
   const isPublicName = isIP(domain) === 0 && domain.includes(".");
   const usesAcme = flags.acme ??
