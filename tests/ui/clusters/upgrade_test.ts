@@ -90,4 +90,15 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await page.getByText("bootstrap manifests are up to date").waitFor();
     await kubernetes.waitFor({ state: "detached" });
   });
+
+  await t.step("a Talos version below the version contract is not offered", async () => {
+    const older = page.getByRole("option", { name: "1.12.11" });
+    await older.waitFor({ state: "attached" });
+    await createResource(ui.state, Cluster, "two", {
+      spec: { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" },
+    });
+    await page.goto("/ui/clusters/two/upgrade");
+    await page.getByRole("option", { name: /^1\.14\./ }).first().waitFor({ state: "attached" });
+    await older.waitFor({ state: "detached" });
+  });
 });

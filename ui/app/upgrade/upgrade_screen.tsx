@@ -8,8 +8,10 @@
 
 import { useMemo } from "react";
 import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
+import { talosMinor } from "../../../lang/version.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
@@ -20,7 +22,11 @@ import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_statu
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { whyNoKubernetesStep, whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import {
+  talosOf,
+  whyNoKubernetesStep,
+  whyNoTalosStep,
+} from "../../../resources/talos/compatibility.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,
@@ -179,6 +185,7 @@ function Versions({ cluster, view, wanted, setTalos, setKubernetes }: VersionsPr
   const { talosVersion: talos, kubernetesVersion: kubernetes } = wanted;
   const propose = usePropose();
   const offered = useResources(OfferedTalosVersion).value ?? [];
+  const contract = useResource(ClusterConfigVersion, id).value?.spec.version ?? "";
   const request = {
     ...talos !== spec.talosVersion && { talos },
     ...kubernetes !== spec.kubernetesVersion && { kubernetes },
@@ -189,10 +196,11 @@ function Versions({ cluster, view, wanted, setTalos, setKubernetes }: VersionsPr
       value,
       label: value === present ? `${value} (${word})` : value,
     }));
-  const talosVersions = offered.map(({ metadata }) => metadata.id).filter((version) =>
-    whyNoTalosStep(version, spec.talosVersion) === undefined &&
-    whyNoTalosStep(spec.talosVersion, version) === undefined
-  );
+  const talosVersions = offered.filter((each) => talosMinor(talosOf(each)) >= talosMinor(contract))
+    .map(({ metadata }) => metadata.id).filter((version) =>
+      whyNoTalosStep(version, spec.talosVersion) === undefined &&
+      whyNoTalosStep(spec.talosVersion, version) === undefined
+    );
   const kubernetesVersions =
     offered.find(({ metadata }) => metadata.id === talos)?.spec.compatibleKubernetesVersions
       .filter((version) => whyNoKubernetesStep(spec.kubernetesVersion, version) === undefined) ??
