@@ -9,9 +9,9 @@ Deno.test("after any finished rollout, the cluster survives a power cycle of all
   simulateSeeds("power-cycle", 12));
 
 fullTest(
-  "a restore, or a second bad change on a broken canary, spreads no bad change",
+  "a restore, or a second bad change on a broken machine, breaks no further machine",
   async () => {
-    for (const seed of [110, 122, 141, 200]) {
+    for (const seed of [110, 122, 141, 200, 468_610_989]) {
       deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
     }
   },

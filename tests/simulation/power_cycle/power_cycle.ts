@@ -4,7 +4,8 @@
  * After any finished rollout, the cluster survives a power cycle of all machines.
  *
  * All writers make good and bad changes at random while the server is killed. A rollout that stops
- * is reverted, and must then finish. A bad change must never be stored on two machines.
+ * is reverted, and must then finish. A bad change must never spread to a second machine, unless
+ * another bad change has already broken that machine: the server cannot tell a fix from a new fault.
  *
  * @module
  */
@@ -102,6 +103,8 @@ class Life {
   #backup: RawResource[] | undefined;
   /** The bad values that a restore has made the server forget. */
   readonly #forgotten = new Set<string>();
+  /** The bad values of each machine after the previous step. */
+  #previous: string[][] = [];
 
   constructor(readonly world: World, readonly without: Guard | undefined) {
     this.writers = new Writers(world);
@@ -158,7 +161,7 @@ class Life {
     const { world } = this;
     if (this.#backup === undefined) return;
     world.note("the state is restored");
-    for (const value of this.#storedBadValues()) this.#forgotten.add(value);
+    for (const value of this.#storedBadValues().flat()) this.#forgotten.add(value);
     await world.restore(this.#backup);
   }
 
@@ -167,12 +170,17 @@ class Life {
     for (let step = 0; step < count; step++) {
       await world.step();
       await this.#actAsOperator();
-      if (this.without !== undefined) continue;
-      const stored = this.#storedBadValues().filter((value) => !this.#forgotten.has(value));
-      const spread = stored.find((value, at) => stored.indexOf(value) !== at);
-      if (spread === undefined) continue;
-      this.#forgotten.add(spread);
-      world.violate(`${spread} has reached two machines`);
+      if (this.without === undefined) this.#checkSpread();
+    }
+  }
+
+  #checkSpread(): void {
+    const stored = this.#storedBadValues();
+    const onHealthyMachines = stored.filter((_, at) => !this.#previous[at]?.length).flat();
+    this.#previous = stored;
+    for (const value of new Set(onHealthyMachines).difference(this.#forgotten)) {
+      if (stored.filter((values) => values.includes(value)).length < 2) continue;
+      this.world.violate(`${value} has reached two machines`);
     }
   }
 
@@ -233,10 +241,8 @@ class Life {
     }
   }
 
-  #storedBadValues(): string[] {
-    return this.world.nodes.machines.flatMap((
-      { stored },
-    ) => [...new Set(stored.text.match(BAD_VALUES))]);
+  #storedBadValues(): string[][] {
+    return this.world.nodes.machines.map(({ stored }) => stored.text.match(BAD_VALUES) ?? []);
   }
 
   #findDamage(): string[] {
