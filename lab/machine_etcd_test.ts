@@ -18,6 +18,14 @@ Deno.test("etcd calls hang where etcd does not run", () =>
     assert.equal((await members).messages[0]?.members.length, 1);
   }));
 
+Deno.test("etcd starts only after the bootstrap has been answered", () =>
+  withControlPlanes({ bootstraps: false }, async ({ first, world }) => {
+    first.machine.bootstrap();
+    assert.equal(world.etcd.hasQuorum(), false);
+    await (await first.api()).etcdStatus({});
+    assert.equal(first.machine.view().services.etcd, "Running");
+  }));
+
 Deno.test("without discovery and Kubernetes, only a local query reaches etcd", () => {
   const apiServer = { extraArgs: { "no-such-flag": "x" } };
   const patches = [{ cluster: { discovery: { enabled: false }, apiServer } }];

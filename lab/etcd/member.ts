@@ -164,7 +164,8 @@ export function bootstrapEtcd(boot: Boot): void {
   }
   const cluster = core.world.cluster(facts.clusterId ?? "");
   core.disk.etcdMemberId = cluster.etcd.bootstrap(applicantOf(boot)).id;
-  cluster.changed.fire();
+  // Talos answers before it starts the service.
+  cluster.etcd.stop(core.disk.etcdMemberId);
 }
 
 /** Returns the machine's cluster and etcd member ID. Throws unless the member is running. */
