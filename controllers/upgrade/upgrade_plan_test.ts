@@ -345,3 +345,18 @@ Deno.test("planMachineUpgrade() goes on to the target if a reinstalled image was
   deepStrictEqual([next.step, next.needsReinstall], [Step.PREPARE_ETCD, false]);
   strictEqual(recordAfter(reinstalled, facts).step, Step.RECOVER);
 });
+
+Deno.test("the installation does not start while a requested reboot may be about to begin", () => {
+  const stepWith = (
+    reboot: { ticket: string; boot: string },
+    facts: Partial<UpgradeFacts> = {},
+  ) => {
+    const disruption = create(MachineDisruptionSpecSchema, { tickets: ["reboot"], reboot });
+    return recordAfter({ step: Step.PREPARE_ETCD }, { disruption, ...facts }).step;
+  };
+  const requested = { ticket: "reboot", boot: "1" };
+  strictEqual(stepWith(requested), Step.PREPARE_ETCD);
+  strictEqual(stepWith(requested, { boot: "2" }), Step.RELEASE);
+  strictEqual(stepWith(requested, LATE), Step.INSTALL);
+  strictEqual(stepWith({ ...requested, boot: "0" }), Step.INSTALL);
+});

@@ -55,6 +55,8 @@ import { advance } from "./upgrade_states.ts";
 const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;
 /** The reboot is requested again if the machine still runs after this time, in ms. */
 const REBOOT_MS = 5 * 60_000;
+/** A machine that still runs this long after a user's reboot has not received the call, in ms. */
+const REQUESTED_REBOOT_MS = 60_000;
 /** A machine that is unreachable or unhealthy for this long needs an operator, in ms. */
 export const LOST_MS = 15 * 60_000;
 /** How long to wait for a locked machine, for etcd's quorum, or for an uncordon that fails, in ms. */
@@ -155,6 +157,11 @@ function prepareEtcd(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDe
     // The slot is returned, so that the failed member can be fixed or removed.
     if (elapsedMs(record, facts) > SKIPPED_MS) return advance(record, "canceled", facts);
     return { changes: {}, waiting: facts.quorumRisk, retryAfterMs: QUORUM_POLL_MS };
+  }
+  // The reboot would interrupt the installation, and the next boot would look like a fallback.
+  const mayReboot = facts.disruption?.reboot?.boot === facts.boot;
+  if (mayReboot && elapsedMs(record, facts) < REQUESTED_REBOOT_MS) {
+    return { changes: { status: "waiting for the requested reboot" }, retryAfterMs: REQUEUE_MS };
   }
   const [from, to] = [facts.seen.talos, facts.wanted.talos];
   if (!facts.slotState.joinsEtcd || !changesEtcd(from, to) || facts.hasPinnedEtcd()) {
