@@ -39,7 +39,12 @@ export async function confirmPreview(
   watch?: () => Promise<void>,
 ): Promise<void> {
   const [consent, done] = [button(preview(page), verb), button(page, "Done")];
+  // A refreshed preview asks for the acknowledgement again.
+  const acknowledgement = { name: "Acknowledge the risks" };
+  const isAcknowledged = await page.getByRole("checkbox", { ...acknowledgement, checked: true })
+    .isVisible();
   do {
+    if (isAcknowledged) await page.getByRole("checkbox", acknowledgement).check();
     if (typed !== undefined) await page.getByLabel(`Type ${typed} to confirm`).fill(typed);
     await consent.click();
     await consent.or(done).waitFor();
