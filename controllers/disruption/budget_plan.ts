@@ -167,8 +167,13 @@ function hasChecks({ jobs, objectChecks }: BudgetFacts): boolean {
   return jobs.length > 0 || objectChecks !== undefined;
 }
 
-function needsChecks({ isBroken, hasStarted }: Claim, facts: BudgetFacts): boolean {
-  return !isBroken && !hasStarted && hasChecks(facts);
+/** The operation on a broken machine may be its fix, which a wipe never is. */
+function mayBeFix({ isBroken, purpose }: Claim): boolean {
+  return isBroken && purpose !== Purpose.REMOVAL;
+}
+
+function needsChecks(claim: Claim, facts: BudgetFacts): boolean {
+  return !mayBeFix(claim) && !claim.hasStarted && hasChecks(facts);
 }
 
 /** Whether anything but the machine's own set can make it wait. */
@@ -189,7 +194,7 @@ function whyOverBudget(claim: Claim, ledger: Ledger): Reason | undefined {
   const isOther = (machine: string) => machine !== claim.machine && !excused.includes(machine);
   const others = [...grants.values()].filter(({ machine }) => isOther(machine));
   const isGranted = grants.has(claim.machine);
-  if (claim.isBroken) return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
+  if (mayBeFix(claim)) return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
   if (!isGranted) {
     if (isLimited && claim.hold !== undefined) return claim.hold;
     if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();

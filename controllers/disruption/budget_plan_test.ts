@@ -79,6 +79,11 @@ const CASES: Readonly<Record<string, readonly [Claim[], Partial<BudgetFacts>, st
     { current: HOLDS_A, down: ["c", "d"], ...FAILING },
     "a c a:DisruptionBudgetExhausted",
   ],
+  "does not wipe a broken machine while another is down": [
+    [claim("c", { ...BROKEN, purpose: Purpose.REMOVAL })],
+    { down: ["d"] },
+    "c:DisruptionBudgetExhausted",
+  ],
   "fixes broken workers in turn": [
     [claim("c", BROKEN), claim("d", BROKEN)],
     { down: ["c", "d"] },

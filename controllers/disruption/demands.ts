@@ -87,7 +87,7 @@ function ofRemoval({ config, isConnected, nowMs }: DemandFacts): Demand[] {
   return [{
     purpose: Purpose.REMOVAL,
     ticket: REMOVAL_TICKET,
-    hasStarted: step > RemovalStep.DRAIN,
+    hasStarted: resetAt !== undefined,
   }];
 }
 

@@ -130,8 +130,7 @@ function observe(
 ): Changes {
   const { isReachable, nowMs } = facts;
   // No fix can reach an unreachable machine, and it may be healthy when it is back.
-  const isAway = !isReachable && demands[0]?.purpose !== Purpose.REMOVAL;
-  const isReady = facts.isReady === undefined ? undefined : facts.isReady || isAway;
+  const isReady = facts.isReady === undefined ? undefined : facts.isReady || !isReachable;
   const before = stored.step === Step.UNCORDON ? undefined : stored.unreadySince;
   const unreadySince = isReady === undefined
     ? before

@@ -40,6 +40,10 @@ import { isRequestFor } from "../disruption/demands.ts";
 import type { NodeReference } from "../disruption/drain.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import type { Reason } from "../../base/reason.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../resources/maintenance/hold.ts";
+import { clusterLockOf } from "../rollout/slot_state.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
@@ -51,7 +55,7 @@ export const REMOVAL_INPUTS = {
   ofSet: lookup(MachineSetSlots, MachineSetNode, ClusterDisruptions),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
-  policy: lookup(RiskPolicy),
+  policy: lookup(RiskPolicy, ClusterMaintenance),
   // The etcd member ID and the node name are needed until the removal ends.
   identity: held(ClusterMachineIdentity),
   session: one(TalosSessionStatus),
@@ -85,6 +89,8 @@ export interface RemovalFacts {
   /** Absent if the machine has no node, or the cluster has no Kubernetes endpoint. */
   readonly node: LeavingNode | undefined;
   readonly disruption: MachineDisruptionSpec | undefined;
+  /** A lock or a pause. */
+  readonly refusal?: Reason | undefined;
   /** The disks that a user has asked to wipe too. */
   readonly dataDisks?: readonly DataDisk[];
 }
@@ -168,7 +174,11 @@ export async function gatherRemovalFacts(
     name: nodename,
     isShared: !isClusterLeaving && await isNameKept(nodename, clusterId, reader),
   };
+  const maintenance = await reader.find(ClusterMaintenance, clusterId);
+  const hold = findMachineHold(maintenance?.spec, machine.metadata.id, clock.nowMs());
   return {
+    refusal: clusterLockOf(cluster?.metadata) ??
+      (hold?.kind === "pause" ? hold.blocker : undefined),
     nowMs: clock.nowMs(),
     isObserved,
     isForced: forced !== undefined,

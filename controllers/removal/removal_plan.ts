@@ -26,7 +26,7 @@ import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts"
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
-import { drainStep } from "./drain_step.ts";
+import { findWipeWait } from "./drain_step.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
 import { DONE, type Outcome, type Situation } from "./step.ts";
 import { describeForceRemoval, OPERATOR_TIMEOUT_MS, withTimeoutNotice } from "../etcd/overdue.ts";
@@ -131,6 +131,18 @@ function isReconnecting(removal: RemovalFacts): boolean {
     !isClusterLeaving && (node !== undefined || etcd !== undefined);
 }
 
+/** Waits until the machine may be wiped. Nothing irreversible happens in this step. */
+function drainStep(situation: Situation): Outcome {
+  const { facts, removal, elapsedMs } = situation;
+  if (facts.target === undefined || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return DONE;
+  const waiting = findWipeWait(situation);
+  if (waiting === undefined) return DONE;
+  if (facts.isConnected) return { kind: "wait", waiting };
+  // A dead member must leave etcd before its successor can join.
+  if (removal.etcd !== undefined && removal.refusal === undefined) return DONE;
+  return elapsedMs > WIPE_DAYS * 86_400_000 ? { kind: "letGo" } : waitForConnection(situation);
+}
+
 /** Removes the machine's etcd member before the reset, because it counts toward the quorum. */
 function etcdStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
@@ -199,9 +211,17 @@ function resetStep(situation: Situation): Outcome {
   if (facts.stage === undefined && situation.progress.resetBoots >= LAST_RESET_BOOT) {
     return { kind: "wait", waiting: RemovalReason.ConfigReturnsAfterReset() };
   }
-  if (facts.isConnected) return runningOutcome(situation);
+  if (facts.isConnected) {
+    const outcome = runningOutcome(situation);
+    const waiting = outcome.kind === "act" && findWipeWait(situation);
+    return waiting ? { kind: "wait", waiting } : outcome;
+  }
   // A reset ends with a reboot, during which the machine is disconnected.
   if (msSinceReset(situation) < RESET_MS) return { kind: "wait", waiting: RESETTING };
+  return waitForConnection(situation);
+}
+
+function waitForConnection(situation: Situation): Outcome {
   return {
     kind: "wait",
     waiting: RemovalBlocked(

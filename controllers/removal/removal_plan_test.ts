@@ -17,6 +17,7 @@ import {
   MachineDisruptionSpecSchema,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { REMOVAL_TICKET } from "../disruption/clearance.ts";
+import { RolloutReason } from "../../resources/reasons/rollout.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const MACHINE = fakeResource(ClusterMachine, ID, {}, { phase: "tearingDown" });
@@ -349,9 +350,23 @@ Deno.test("planRemoval() wipes nothing before the disruption is ready for it, un
 Deno.test("planRemoval() waits for a machine to reconnect after a server restart", () => {
   const facts = { stage: undefined };
   const after = (isObserved: boolean) =>
-    walk({ facts, removal: { node: NODE, etcd: ETCD, isAuthenticated: false, isObserved } });
+    walk({
+      facts,
+      removal: { node: NODE, etcd: ETCD, disruption: DRAINED, isAuthenticated: false, isObserved },
+    });
   deepStrictEqual(after(false), []);
   deepStrictEqual(after(true), ["leaveEtcd"]);
   const draining = { removal: { node: NODE, disruption: DRAINING }, facts };
   strictEqual(decide({ at: ["drain", 20], ...draining }).next, "drain");
+});
+
+Deno.test("planRemoval() does not wipe a machine that was unreachable while it waited", () => {
+  const removal = { node: NODE, disruption: DRAINING };
+  const away = { isConnected: false, stage: undefined };
+  for (const facts of [away, { stage: undefined }, { stage: Stage.MACHINE_STAGE_BOOTING }]) {
+    strictEqual(decide({ at: ["drain", 90], removal, facts }).next, "drain");
+  }
+  strictEqual(decide({ at: ["reset", 90], removal }).does, "wait");
+  const refusal = RolloutReason.ClusterLocked();
+  strictEqual(decide({ at: ["reset", 90], removal: { refusal } }).does, "wait");
 });
