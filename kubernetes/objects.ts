@@ -33,6 +33,13 @@ export interface KubernetesPod {
   readonly phase: string;
   /** The kinds of the pod's owners, for example `DaemonSet`. */
   readonly owners: readonly string[];
+  /** The UID of the owner that controls the pod; empty if it has none. */
+  readonly controller: string;
+  readonly isReady: boolean;
+  /** The scheduler has found no node for it. */
+  readonly isUnschedulable: boolean;
+  readonly createdMs: number;
+  readonly images: readonly string[];
   /** A static pod, of which the API has only a mirror pod. */
   readonly isStatic: boolean;
   readonly isTerminating: boolean;
@@ -86,6 +93,26 @@ export function readLabels(object: Tree): Record<string, string> {
   return Object.fromEntries(labels.map(([key, value]) => [key, asText(value)]));
 }
 
+/** Whether the `conditions` of a status have one of this type with this value. */
+export function hasCondition(status: unknown, type: string, value = "True"): boolean {
+  return asTrees(asTree(status).conditions).some((each) =>
+    each.type === type && each.status === value
+  );
+}
+
+/** Whether labels match a LabelSelector. An unknown operator matches nothing. */
+export function matchesSelector(selector: Tree, labels: Readonly<Record<string, string>>): boolean {
+  return Object.entries(asTree(selector.matchLabels)).every(([key, value]) =>
+    labels[key] === value
+  ) &&
+    asTrees(selector.matchExpressions).every(({ key, operator, values }) => {
+      const exists = Object.hasOwn(labels, asText(key));
+      const isIn = exists && [values].flat().includes(labels[asText(key)]);
+      return operator === (exists ? "Exists" : "DoesNotExist") ||
+        operator === (isIn ? "In" : "NotIn");
+    });
+}
+
 /** Reads a node. */
 export function readNode(object: Tree): KubernetesNode {
   const metadata = asTree(object.metadata);
@@ -109,7 +136,7 @@ export function readNode(object: Tree): KubernetesNode {
 /** Reads a pod. */
 export function readPod(object: Tree): KubernetesPod {
   const metadata = asTree(object.metadata);
-  const { priority, volumes } = asTree(object.spec);
+  const { priority, volumes, containers } = asTree(object.spec);
   return {
     namespace: asText(metadata.namespace),
     name: asText(metadata.name),
@@ -117,6 +144,11 @@ export function readPod(object: Tree): KubernetesPod {
     node: asText(asTree(object.spec).nodeName),
     phase: asText(asTree(object.status).phase),
     owners: asTrees(metadata.ownerReferences).map(({ kind }) => asText(kind)),
+    controller: asText(asTrees(metadata.ownerReferences).find(({ controller }) => controller)?.uid),
+    isReady: hasCondition(object.status, "Ready"),
+    isUnschedulable: hasCondition(object.status, "PodScheduled", "False"),
+    createdMs: Date.parse(asText(metadata.creationTimestamp)) || 0,
+    images: asTrees(containers).map(({ image }) => asText(image)),
     isStatic: "kubernetes.io/config.mirror" in asTree(metadata.annotations),
     isTerminating: asText(metadata.deletionTimestamp) !== "",
     labels: readLabels(object),

@@ -124,7 +124,10 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
       const target = await findKubernetesTarget(id, reader);
       const failure = isRecent
         ? last.failure
-        : await runObjectChecks(ports.kubernetes, target, text, signal);
+        : await runObjectChecks(ports.kubernetes, target, text, signal, {
+          nowMs: facts.nowMs,
+          sinceMs: 0,
+        });
       if (failure !== undefined) failures.set(id, isRecent ? last : { failure, atMs: facts.nowMs });
       const objectChecks = failure === undefined ? "passed" as const : { failure };
       return { facts: { ...facts, objectChecks } };

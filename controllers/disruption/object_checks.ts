@@ -1,48 +1,53 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads and evaluates a cluster's health checks on Kubernetes objects. A check fails unless at least
- * one object matches and the condition is true for all of them.
+ * Reads and evaluates a cluster's health checks on Kubernetes objects. They answer two questions: may a
+ * node go down, and does the data survive the wipe of a node? A check that cannot tell fails.
  *
  * @module
  */
 
-import type { CelInput } from "@bufbuild/cel";
-import { createRegistry } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../base/errors.ts";
-import { listedNames } from "../../base/words.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { listedNames, oneLine } from "../../base/words.ts";
 import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { asText, asTree, readLabels, type Tree } from "../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
-import { scalar } from "../../lang/cel/cel_type.ts";
-import { celProblem } from "../../lang/cel/check.ts";
-import { defineCelEnvironment } from "../../lang/cel/environment.ts";
-import { createCelCompiler } from "../../lang/cel/evaluate.ts";
 import {
   HEALTH_CHECK_PRESETS,
   type ObjectCheck,
   pathOfCheck,
+  type PresetName,
 } from "../../resources/cluster/health_check_presets.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
+import { CLOUDNATIVE_PG } from "./presets/cloudnative_pg.ts";
+import { conditionProblem, judgeByCondition } from "./presets/condition.ts";
+import type { CheckTimes, Evidence, Judge, Preset } from "./presets/evidence.ts";
+import { LONGHORN } from "./presets/longhorn.ts";
+import { ROOK_CEPH } from "./presets/rook_ceph.ts";
 
 const MAX_LENGTH = 16 * 1024;
 const MAX_CHECKS = 16;
-const MAX_ERROR_LENGTH = 200;
+const MAX_FAILURE_LENGTH = 300;
 
-const ENVIRONMENT = defineCelEnvironment({ result: "bool", names: [["object", scalar("dyn")]] });
+const PRESETS: Readonly<Record<PresetName, Preset>> = {
+  "rook-ceph": ROOK_CEPH,
+  "longhorn": LONGHORN,
+  "cloudnative-pg": CLOUDNATIVE_PG,
+};
 
 const DNS_LABEL = /^[a-z\d][a-z\d-]{0,62}$/;
 
 /** The fields of a check, with an example and the syntax of each. */
-const FIELDS: Readonly<Record<keyof ObjectCheck, readonly [string, RegExp]>> = {
+const FIELDS: Readonly<Record<Exclude<keyof ObjectCheck, "preset">, readonly [string, RegExp]>> = {
   name: ["database", /^[\w.-]{1,63}$/],
   apiVersion: ["apps/v1", /^(?:[a-z\d][a-z\d.-]{0,252}\/)?v\d[a-z\d]{0,15}$/],
   resource: ["statefulsets", DNS_LABEL],
   namespace: ["default", DNS_LABEL],
   selector: ["app=postgres", /\S/],
   condition: ["object.status.readyReplicas == object.spec.replicas", /\S/],
+  wipeCondition: ["object.status.readyReplicas >= 2", /\S/],
 };
 
 /**
@@ -83,8 +88,9 @@ function readCheck(item: unknown, index: number): ObjectCheck | string {
     const keys = Object.keys(FIELDS).join(", ");
     return refuse(`${JSON.stringify(unknown.slice(0, 80))} is none of the keys preset, ${keys}`);
   }
+  const optional = ["namespace", "selector", "wipeCondition", preset && "condition"];
   for (const [key, [example, syntax]] of Object.entries(FIELDS)) {
-    const isOmitted = fields[key] === undefined && (key === "namespace" || key === "selector");
+    const isOmitted = fields[key] === undefined && optional.includes(key);
     if (!isOmitted && !syntax.test(asText(fields[key]))) {
       return refuse(`${key} must be a text such as "${example}"`);
     }
@@ -95,13 +101,16 @@ function readCheck(item: unknown, index: number): ObjectCheck | string {
     resource: asText(fields.resource),
     namespace: asText(fields.namespace) || undefined,
     selector: asText(fields.selector) || undefined,
-    condition: asText(fields.condition),
+    preset: fields.condition === undefined ? preset?.name : undefined,
+    condition: asText(fields.condition) || undefined,
+    wipeCondition: asText(fields.wipeCondition) || undefined,
   };
   const problem = problemOf(check);
   return problem === undefined ? check : refuse(problem);
 }
 
-function problemOf({ apiVersion, resource, selector, condition }: ObjectCheck): string | undefined {
+function problemOf(check: ObjectCheck): string | undefined {
+  const { apiVersion, resource, selector } = check;
   // The error of a condition may quote a value, and readers of the cluster see it.
   if (apiVersion === "v1" && resource === "secrets") return "it must not read Secrets";
   try {
@@ -109,9 +118,10 @@ function problemOf({ apiVersion, resource, selector, condition }: ObjectCheck): 
   } catch (error) {
     return formatError(error);
   }
-  // A field has no static type, and may be the whole condition.
-  const problem = celProblem(condition, ENVIRONMENT);
-  return problem && celProblem(`true && (${condition}\n)`, ENVIRONMENT) && `condition: ${problem}`;
+  for (const key of ["condition", "wipeCondition"] as const) {
+    const problem = check[key] && conditionProblem(check[key], key);
+    if (problem) return `${key}: ${problem}`;
+  }
 }
 
 /** Returns the validation error of the annotation, or `undefined` if it is valid. */
@@ -120,50 +130,122 @@ export function objectChecksProblem(text: string): string | undefined {
   return typeof checks === "string" ? checks : undefined;
 }
 
-/** Runs the checks of the annotation. Returns why the first one fails, or `undefined` if all pass. */
-export async function runObjectChecks(
-  kubernetes: Pick<KubernetesApi, "list">,
+type Lister = Pick<KubernetesApi, "list">;
+
+/** A wipe that is about to happen. `sinceMs` is when the node's drain ended, or it went down. */
+export interface Wipe extends CheckTimes {
+  /** The names of the node, and of the others that are being wiped. */
+  readonly nodes: readonly string[];
+}
+
+/**
+ * Runs the checks of the annotation before a cordon. Returns why the first one fails, or `undefined`
+ * if all pass. `times.sinceMs` is when the last machine came back.
+ */
+export function runObjectChecks(
+  kubernetes: Lister,
   target: KubernetesTarget | undefined,
   text: string,
   signal: AbortSignal,
+  times: CheckTimes,
+): Promise<string | undefined> {
+  return run(text, target && { ...times, list: listOnce(kubernetes, target, signal) }, signal);
+}
+
+/** Returns why the data is not known to survive a wipe, or `undefined` if it does. */
+export function checkDataSurvives(
+  kubernetes: Lister,
+  target: KubernetesTarget | undefined,
+  text: string,
+  { nodes, ...times }: Wipe,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  return run(
+    text,
+    target && { ...times, list: listOnce(kubernetes, target, signal) },
+    signal,
+    nodes,
+  );
+}
+
+function listOnce(
+  kubernetes: Lister,
+  target: KubernetesTarget,
+  signal: AbortSignal,
+): Evidence["list"] {
+  const lists = new Map<string, Promise<readonly Tree[]>>();
+  return (path) => {
+    const list = lists.get(path) ?? kubernetes.list(target, path, { signal }).catch((cause) => {
+      if (codeOf(cause) !== "notFound") throw cause;
+      throw new CodedError(
+        "notFound",
+        `the cluster has no resource ${
+          path.split("/").at(-1)
+        } at ${path}: install its operator, or remove the check`,
+      );
+    });
+    lists.set(path, list);
+    return list;
+  };
+}
+
+async function run(
+  text: string,
+  evidence: Evidence | undefined,
+  signal: AbortSignal,
+  wiped?: Wipe["nodes"],
 ): Promise<string | undefined> {
   const checks = readObjectChecks(text);
   if (typeof checks === "string") return `the annotation with the health checks ${checks}`;
-  if (target === undefined) return "the health checks cannot run without a Kubernetes API";
+  if (evidence === undefined) return "the health checks cannot run without a Kubernetes API";
   for (const check of checks) {
-    const failure = await kubernetes.list(target, pathOfCheck(check), { signal }).then(
-      (objects) => evaluate(check, objects),
-      (error) => {
-        if (codeOf(error) === undefined || signal.aborted) throw error;
-        return codeOf(error) === "notFound"
-          ? `the cluster has no resource ${check.resource} in ${check.apiVersion}`
-          : formatError(error);
-      },
-    );
+    const failure = await evaluate(check, evidence, wiped).catch((error) => {
+      if (codeOf(error) === undefined || signal.aborted) throw error;
+      return formatError(error);
+    });
     if (failure !== undefined) return `health check "${check.name}" fails: ${failure}`;
   }
 }
 
-function evaluate(check: ObjectCheck, objects: readonly Tree[]): string | undefined {
+async function evaluate(
+  check: ObjectCheck,
+  evidence: Evidence,
+  wiped?: Wipe["nodes"],
+): Promise<string | undefined> {
   const queries = check.selector === undefined ? [] : [parseSelector(check.selector)];
-  const selected = objects.filter((object) => labelsMatch(queries, readLabels(object)));
-  if (selected.length === 0) return `no object of ${check.resource} matches`;
-  const program = createCelCompiler(ENVIRONMENT, createRegistry())(check.condition);
-  const failures = selected.flatMap((object) => {
-    const outcome = program({ object: toCel(object) });
-    if ("value" in outcome && outcome.value === true) return [];
+  const selected = (await evidence.list(pathOfCheck(check))).filter((object) =>
+    labelsMatch(queries, readLabels(object))
+  );
+  if (selected.length === 0) {
+    // If the operator has other objects, the namespace or the selector may be mistyped.
+    const isUnused = check.preset !== undefined &&
+      (await evidence.list(pathOfCheck({ ...check, namespace: undefined }))).length === 0;
+    return isUnused ? undefined : `no object of ${check.resource} matches`;
+  }
+  const judge = await judgeOf(check, evidence, wiped);
+  const failures: string[] = [];
+  for (const object of selected) {
+    const values = await judge(object);
+    if (values === undefined) continue;
     const { namespace, name } = asTree(object.metadata);
-    const cause = "error" in outcome ? ` (${outcome.error.slice(0, MAX_ERROR_LENGTH)})` : "";
-    return [namespace, name].map(asText).filter(Boolean).join("/") + cause;
-  });
+    const id = [namespace, name].map(asText).filter(Boolean).join("/");
+    failures.push(values === "" ? id : `${id} (${oneLine(values).slice(0, MAX_FAILURE_LENGTH)})`);
+  }
   if (failures.length === 0) return undefined;
-  return `the condition does not hold for ${check.resource} ${listedNames(failures)}`;
+  const objects = `${check.resource} ${listedNames(failures)}`;
+  if (check.preset !== undefined) return objects;
+  const advice = wiped && !check.wipeCondition
+    ? "; if it cannot hold without this node, give the check a wipeCondition"
+    : "";
+  return `the condition does not hold for ${objects}${advice}`;
 }
 
-/** As in Kubernetes, a whole number is an `int`. */
-function toCel(value: unknown): CelInput {
-  if (typeof value === "number") return Number.isSafeInteger(value) ? BigInt(value) : value;
-  if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
-  if (Array.isArray(value)) return value.map(toCel);
-  return new Map(Object.entries(asTree(value)).map(([key, inner]) => [key, toCel(inner)]));
+function judgeOf(
+  { preset, condition = "false", wipeCondition }: ObjectCheck,
+  evidence: Evidence,
+  wiped?: Wipe["nodes"],
+): Judge | Promise<Judge> {
+  if (wiped && wipeCondition) return judgeByCondition(wipeCondition, evidence, wiped);
+  if (preset === undefined) return judgeByCondition(condition, evidence);
+  return wiped ? PRESETS[preset].survives(evidence, wiped) : PRESETS[preset].isRedundant(evidence);
 }

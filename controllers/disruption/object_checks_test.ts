@@ -7,10 +7,20 @@ import { seededRandom } from "../../base/testing_random.ts";
 import { caseCount, SEED } from "../../base/testing_seed.ts";
 import type { Tree } from "../../kubernetes/objects.ts";
 import { pathOfCheck } from "../../resources/cluster/health_check_presets.ts";
-import { objectChecksProblem, readObjectChecks, runObjectChecks } from "./object_checks.ts";
+import {
+  checkDataSurvives,
+  objectChecksProblem,
+  readObjectChecks,
+  runObjectChecks,
+} from "./object_checks.ts";
 
 const TARGET = { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } };
 const { signal } = new AbortController();
+
+const TIMES = {
+  nowMs: Date.parse("2026-05-01T12:00:00Z"),
+  sinceMs: Date.parse("2026-05-01T11:59:00Z"),
+};
 
 const CUSTOM = `- name: db
   apiVersion: apps/v1
@@ -22,30 +32,8 @@ const CUSTOM = `- name: db
 
 async function run(text: string, objects: readonly Tree[] | Error): Promise<string> {
   const list = () => objects instanceof Error ? Promise.reject(objects) : Promise.resolve(objects);
-  return await runObjectChecks({ list }, TARGET, text, signal) ?? "passes";
+  return await runObjectChecks({ list }, TARGET, text, signal, TIMES) ?? "passes";
 }
-
-Deno.test("the presets pass only for healthy objects", async () => {
-  const phase = "Cluster in healthy state";
-  const cases: readonly (readonly [string, Tree | undefined, boolean])[] = [
-    ["rook-ceph", { ceph: { health: "HEALTH_OK" } }, true],
-    ["rook-ceph", { phase: "Ready", ceph: { health: "HEALTH_WARN" } }, false],
-    ["rook-ceph", undefined, false],
-    ["longhorn", { state: "attached", robustness: "healthy" }, true],
-    ["longhorn", { state: "detached", robustness: "unknown" }, true],
-    ["longhorn", { state: "attached", robustness: "degraded" }, false],
-    ["longhorn", { state: "attaching", robustness: "unknown" }, false],
-    ["longhorn", { state: "detached", robustness: "faulted" }, false],
-    ["cloudnative-pg", { phase, readyInstances: 3 }, true],
-    ["cloudnative-pg", { phase, readyInstances: 2 }, false],
-    ["cloudnative-pg", { phase: "Failing over", readyInstances: 3 }, false],
-  ];
-  for (const [preset, status, passes] of cases) {
-    const object = { metadata: { name: "a" }, spec: { instances: 3 }, ...status && { status } };
-    const result = await run(preset, [object]);
-    strictEqual(result === "passes", passes, `${preset} ${JSON.stringify(status)}: ${result}`);
-  }
-});
 
 Deno.test("a check names the objects that fail, and fails without any", async () => {
   const set = (name: string, app: string, readyReplicas: number) => ({
@@ -54,11 +42,48 @@ Deno.test("a check names the objects that fail, and fails without any", async ()
     status: { readyReplicas },
   });
   strictEqual(await run(CUSTOM, [set("a", "db", 2), set("b", "web", 0)]), "passes");
-  match(await run(CUSTOM, [set("a", "db", 2), set("b", "db", 1)]), /"db" fails: .* shop\/b$/);
+  match(
+    await run(CUSTOM, [set("a", "db", 2), set("b", "db", 1)]),
+    /"db" fails: .* shop\/b \(status.readyReplicas is 1, spec.replicas is 2\)$/,
+  );
   match(await run(CUSTOM, [set("b", "web", 2)]), /no object of statefulsets matches/);
   match(await run("longhorn", new CodedError("notFound", "")), /has no resource volumes/);
   match(await run("longhorn", new CodedError("unavailable", "No answer")), /fails: No answer/);
   match(await run("lonhorn", []), /none of the presets/);
+});
+
+Deno.test("a condition can refer to time, and prints no text from outside the status", async () => {
+  const check = (condition: string) => `- {preset: longhorn, condition: '${condition}'}`;
+  const fresh = check(
+    'timestamp(object.status.at) > since && now - timestamp(object.status.at) < duration("45s")',
+  );
+  strictEqual(await run(fresh, [{ status: { at: "2026-05-01T11:59:30Z" } }]), "passes");
+  match(await run(fresh, [{ status: { at: "2026-05-01T11:59:10Z" } }]), /status.at is "2026/);
+  match(
+    await run(check('object.data.key == ""'), [{
+      metadata: { name: "a" },
+      data: { key: "private" },
+    }]),
+    /volumes a$/,
+  );
+});
+
+Deno.test("a wipe needs the wipeCondition, or else the condition", async () => {
+  const set = {
+    metadata: { labels: { app: "db" } },
+    spec: { replicas: 2 },
+    status: { readyReplicas: 1, on: ["b"] },
+  };
+  const wipe = async (text: string, ...nodes: string[]) =>
+    await checkDataSurvives({ list: () => Promise.resolve([set]) }, TARGET, text, {
+      ...TIMES,
+      nodes,
+    }, signal) ?? "passes";
+  const own = `${CUSTOM}  wipeCondition: object.status.on.exists(n, !(n in nodes))`;
+  match(await wipe(CUSTOM, "a"), /readyReplicas is 1.* give the check a wipeCondition/);
+  strictEqual(await wipe(own, "a"), "passes");
+  match(await wipe(own, "a", "b"), /does not hold/);
+  match(await run(own, [set]), /does not hold/);
 });
 
 Deno.test("readObjectChecks() takes presets in any usual form", () => {
@@ -84,6 +109,8 @@ Deno.test("objectChecksProblem() names the cause", () => {
     [CUSTOM.replace("resource:", "kind:"), /"kind" is none of the keys/],
     [CUSTOM.replace("statefulsets", "StatefulSet"), /resource must be .* "statefulsets"/],
     [CUSTOM.replace("object.status", "status"), /condition: .*status/],
+    [CUSTOM.replace(/object.status.*/, "size(nodes) == 0"), /condition: .*nodes/],
+    [`${CUSTOM}  wipeCondition: node == ""`, /wipeCondition: .*node/],
     [CUSTOM.replace("app=db", "app==" + "="), /selector/],
     [CUSTOM.replace("apps/v1", "v1").replace("statefulsets", "secrets"), /must not read Secrets/],
   ] as const;

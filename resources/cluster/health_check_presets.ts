@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The health checks for well-known operators, as conditions on their custom resources. @module */
+/** The health checks for well-known operators, and the custom resources that they read. @module */
 
-/** A CEL condition that every selected Kubernetes object must meet. */
+/** A check that every selected Kubernetes object must pass. */
 export interface ObjectCheck {
   readonly name: string;
   readonly apiVersion: string;
@@ -11,33 +11,22 @@ export interface ObjectCheck {
   /** All namespaces if absent. */
   readonly namespace?: string | undefined;
   readonly selector?: string | undefined;
-  readonly condition: string;
+  /** Decides where the check has no CEL condition. */
+  readonly preset?: PresetName | undefined;
+  readonly condition?: string | undefined;
+  /** Replaces `condition` right before a wipe, when the node is drained or down. */
+  readonly wipeCondition?: string | undefined;
 }
 
 /** The presets. */
-export const HEALTH_CHECK_PRESETS: readonly ObjectCheck[] = [
-  {
-    name: "rook-ceph",
-    apiVersion: "ceph.rook.io/v1",
-    resource: "cephclusters",
-    condition: 'object.status.ceph.health == "HEALTH_OK"',
-  },
-  {
-    name: "longhorn",
-    apiVersion: "longhorn.io/v1beta2",
-    resource: "volumes",
-    // Longhorn does not know the robustness of a detached volume, unless it is faulted.
-    condition: 'object.status.robustness == "healthy" || ' +
-      'object.status.state == "detached" && object.status.robustness != "faulted"',
-  },
-  {
-    name: "cloudnative-pg",
-    apiVersion: "postgresql.cnpg.io/v1",
-    resource: "clusters",
-    condition: 'object.status.phase == "Cluster in healthy state" && ' +
-      "object.status.readyInstances == object.spec.instances",
-  },
-];
+export const HEALTH_CHECK_PRESETS = [
+  { name: "rook-ceph", apiVersion: "ceph.rook.io/v1", resource: "cephclusters" },
+  { name: "longhorn", apiVersion: "longhorn.io/v1beta2", resource: "volumes" },
+  { name: "cloudnative-pg", apiVersion: "postgresql.cnpg.io/v1", resource: "clusters" },
+] as const;
+
+/** The name of a preset. */
+export type PresetName = typeof HEALTH_CHECK_PRESETS[number]["name"];
 
 /** The API path of the objects that a check reads. */
 export function pathOfCheck({ apiVersion, resource, namespace }: ObjectCheck): string {

@@ -214,14 +214,16 @@ async function runOperator(site: StorageSite, signal: AbortSignal): Promise<void
     );
     if (replicas.down.length > replicas.worst.length) replicas.worst = replicas.down;
     const health = replicas.down.length === 0 ? "HEALTH_OK" : "HEALTH_WARN";
-    if (health !== reported) {
+    const details = health === "HEALTH_OK" ? {} : { PG_DEGRADED: { severity: health } };
+    const lastChecked = new Date().toISOString().replace(/\.\d+/, "");
+    if (health + lastChecked !== reported) {
       const object = {
         apiVersion: "ceph.rook.io/v1",
         kind: "CephCluster",
-        status: { ceph: { health } },
+        status: { ceph: { health, details, lastChecked } },
       };
       // The CRD may not be served yet.
-      reported = await kube(CEPH, object).then(() => health, () => reported);
+      reported = await kube(CEPH, object).then(() => health + lastChecked, () => reported);
     }
     await systemClock.sleep(200, signal);
   }

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Judges a CloudNativePG Cluster by its instances. Its status has no time, so the pods must confirm it. @module */
+
+import { listedNames } from "../../../base/words.ts";
+import {
+  asText,
+  asTrees,
+  hasCondition,
+  matchesSelector,
+  readLabels,
+  readNode,
+  type Tree,
+  valueAt,
+} from "../../../kubernetes/objects.ts";
+import {
+  copiesToKeep,
+  type Evidence,
+  listBeside,
+  listReadyPods,
+  type Preset,
+  textAt,
+} from "./evidence.ts";
+
+/** The phases in which the operator neither restarts nor promotes an instance. */
+const STEADY_PHASES = [
+  "Cluster in healthy state",
+  "Waiting for user action",
+  "Cluster upgrade delayed",
+];
+
+/** The preset `cloudnative-pg`. */
+export const CLOUDNATIVE_PG: Preset = {
+  isRedundant: (evidence) => async (cluster) => {
+    if (isHibernated(cluster)) return undefined;
+    const phase = textAt(cluster, "status", "phase");
+    // The operator omits a zero.
+    const ready = Number(valueAt(cluster, "status", "readyInstances")) || 0;
+    if (!STEADY_PHASES.includes(phase) || ready < wantedOf(cluster)) {
+      return `phase "${phase}", ${ready} of ${wantedOf(cluster)} instances are ready`;
+    }
+    const confirmed = await listReadyInstances(cluster, evidence, []);
+    const missing = instancesOf(cluster).filter((name) => !confirmed.includes(name));
+    return missing.length === 0
+      ? undefined
+      : `the status is stale, pod ${listedNames(missing)} is not ready`;
+  },
+  survives: (evidence, nodes) => async (cluster) => {
+    const others = await listReadyInstances(cluster, evidence, nodes);
+    const primary = textAt(cluster, "status", "currentPrimary");
+    const needed = copiesToKeep(wantedOf(cluster));
+    if (others.includes(primary) && others.length >= needed) return undefined;
+    const claims = await listLocalClaims(cluster, evidence, nodes);
+    if (claims.length === 0) return undefined;
+    const state = isHibernated(cluster)
+      ? "the database is hibernated: resume it"
+      : others.length < needed
+      ? `${others.length} of ${
+        wantedOf(cluster)
+      } instances are ready on other nodes, and ${needed} must be`
+      : `the primary ${primary} is not ready on another node`;
+    return `no other node can mount the volume of ${listedNames(claims)}; ${state}`;
+  },
+};
+
+function isHibernated(cluster: Tree): boolean {
+  return textAt(cluster, "metadata", "annotations", "cnpg.io/hibernation") === "on" &&
+    hasCondition(cluster.status, "cnpg.io/hibernation");
+}
+
+function wantedOf(cluster: Tree): number {
+  return Number(valueAt(cluster, "spec", "instances")) || 1;
+}
+
+function instancesOf(cluster: Tree): string[] {
+  return [valueAt(cluster, "status", "instanceNames") ?? []].flat().map(asText);
+}
+
+async function listReadyInstances(
+  cluster: Tree,
+  evidence: Evidence,
+  without: readonly string[],
+): Promise<string[]> {
+  const instances = instancesOf(cluster);
+  return (await listReadyPods(evidence, cluster))
+    .filter(({ name, node }) => instances.includes(name) && !without.includes(node)).map((
+      { name },
+    ) => name);
+}
+
+/** The database's PersistentVolumeClaims whose volumes none of the remaining nodes is known to reach. */
+async function listLocalClaims(
+  cluster: Tree,
+  evidence: Evidence,
+  nodes: readonly string[],
+): Promise<string[]> {
+  const remaining = (await evidence.list("/api/v1/nodes")).map(readNode).filter(({ name }) =>
+    !nodes.includes(name)
+  );
+  const volumes = await evidence.list("/api/v1/persistentvolumes");
+  const isLocal = (claim: Tree): boolean => {
+    const volume = volumes.find((each) =>
+      textAt(each, "metadata", "name") === textAt(claim, "spec", "volumeName")
+    );
+    const terms = asTrees(valueAt(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"));
+    if (terms.length === 0) return valueAt(volume, "spec", "hostPath") !== undefined;
+    return !remaining.some(({ name, labels }) =>
+      terms.some((term) =>
+        matchesSelector(term, labels) &&
+        matchesSelector({ matchExpressions: term.matchFields }, { "metadata.name": name })
+      )
+    );
+  };
+  return (await listBeside(evidence, cluster, "persistentvolumeclaims"))
+    .filter((claim) =>
+      readLabels(claim)["cnpg.io/cluster"] === textAt(cluster, "metadata", "name") && isLocal(claim)
+    )
+    .map((claim) => textAt(claim, "metadata", "name"));
+}
