@@ -39,6 +39,8 @@ export interface KubernetesHealth {
   readonly isReady: boolean;
   /** Why the API is not ready. Empty if it is ready. */
   readonly reason: string;
+  /** No API server answered. */
+  readonly isUnanswered?: boolean;
 }
 
 /** The result of an eviction. */
@@ -150,7 +152,7 @@ async function checkReadiness(
     reply = await caller.call(target, { method: "GET", target: "/readyz" }, options);
   } catch (error) {
     if (codeOf(error) === "cancelled") throw error;
-    return { isReady: false, reason: formatError(error) };
+    return { isReady: false, reason: formatError(error), isUnanswered: true };
   }
   if (reply.status === 200) return { isReady: true, reason: "" };
   // The response has one line per check; failed checks start with "[-]".

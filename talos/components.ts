@@ -73,6 +73,8 @@ export interface MachineComponents {
   /** Absent while the kubelet is not running. */
   readonly kubelet: RunningService | undefined;
   readonly kubeletSpec: KubeletSpec | undefined;
+  /** Talos's own health check of etcd. Absent on workers. */
+  readonly isEtcdHealthy?: boolean | undefined;
   /** Empty on workers. */
   readonly staticPods: readonly StaticPod[];
   /**
@@ -139,8 +141,9 @@ export async function readComponents(
     ...(isControlPlane ? PODS : []).map((pod) => readPodConfig(state, pod, deadline)),
   ]);
   const { nodename, skipNodeRegistration } = specOf(NodenameSpecSchema, name);
-  const [kubelet, staticPods, files] = await Promise.all([
+  const [kubelet, etcd, staticPods, files] = await Promise.all([
     readService(state, "kubelet", deadline),
+    isControlPlane ? readService(state, "etcd", deadline) : undefined,
     isControlPlane ? readStaticPods(state, configs, nodename, deadline) : [],
     wanted === undefined ? undefined : findOnMachine(
       state,
@@ -152,7 +155,8 @@ export async function readComponents(
     ? undefined
     : { wanted, rendered: specOf(ConfigStatusSpecSchema, files).version };
   const registersNode = !skipNodeRegistration;
-  return { nodename, registersNode, kubelet, kubeletSpec, staticPods, podFiles };
+  const isEtcdHealthy = isControlPlane ? etcd?.isHealthy === true : undefined;
+  return { nodename, registersNode, kubelet, kubeletSpec, isEtcdHealthy, staticPods, podFiles };
 }
 
 /** The joined versions; `undefined` before Talos has derived them from the configuration. */

@@ -57,7 +57,9 @@ export async function withHealth(
   );
   return members.map((member) => {
     const findings = leavers.get(member.id);
-    const hasSession = findings?.every((each) => each.check !== "talos-api" || each.isInconclusive);
+    const hasSession = findings?.every((each) =>
+      each.check !== "talos-api" || each.isInconclusive && !each.isUnreachable
+    );
     return {
       ...member,
       healthGateReason: verdicts.get(member.id)?.reason ?? "it has not been checked yet",

@@ -196,10 +196,11 @@ async function checkReboot(
   if (current?.spec.step !== Step.READY || request?.spec.purpose !== Purpose.REBOOT) return {};
   const { reboot } = current.spec;
   if (reboot?.ticket !== request.spec.ticket) {
-    return { failing: (await gate.inspect(id, reader, signal)).map(({ check }) => check) };
+    const { findings, outcomes } = await gate.baseline(id, reader, signal);
+    return { failing: findings.map(({ check }) => check), baseline: outcomes };
   }
   if (reboot.boot === boot) return {};
-  const change = { change: reboot.ticket, tolerated: reboot.tolerated };
+  const change = { ...reboot, change: reboot.ticket };
   return { verdict: await gate.check(id, change, reader, signal) };
 }
 

@@ -31,7 +31,7 @@ import type { MachineDisruption } from "../../resources/maintenance/disruption.t
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
-import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { type GatedChange, HEALTH_POLL_MS } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";
 import { type Demand, type DemandFacts, findRequest, listDemands } from "./demands.ts";
 
@@ -48,6 +48,7 @@ export interface ProcedureFacts extends DemandFacts {
   readonly restoreHold: Reason | undefined;
   /** Before a requested reboot: the health checks that fail. */
   readonly failing?: readonly string[];
+  readonly baseline?: GatedChange["baseline"];
   /** After a requested reboot: the verdict of the health gate. */
   readonly verdict?: Verdict;
 }
@@ -275,7 +276,14 @@ function reboot(situation: Situation): Move {
     const waiting = RebootInProgress("requesting a reboot");
     if (progress === undefined) {
       const tolerated = [...situation.failing ?? []];
-      const changes = { reboot: create(RequestedRebootSchema, { ticket, boot, tolerated }) };
+      const changes = {
+        reboot: create(RequestedRebootSchema, {
+          ticket,
+          boot,
+          tolerated,
+          baseline: situation.baseline,
+        }),
+      };
       return { changes, waiting, retryAfterMs: 0 };
     }
     return {

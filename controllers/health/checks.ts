@@ -42,8 +42,10 @@ export interface Finding {
   readonly check: Check;
   /** Names the component, for example `kubelet is not running`. */
   readonly message: string;
-  /** A call to a running machine failed, so its components may well be healthy. */
+  /** A call failed, or an outage elsewhere explains the finding. The machine may well be healthy. */
   readonly isInconclusive?: boolean;
+  /** The server has no session with the machine. */
+  readonly isUnreachable?: boolean;
 }
 
 /**
@@ -94,7 +96,9 @@ export function evaluate(evidence: Evidence): Observation {
       : isBooted(live)
       ? `the Talos API failed: ${components}`.slice(0, MAX_MESSAGE_LENGTH)
       : "Talos is not running its configuration";
-    const finding = { check: "talos-api", message, isInconclusive: isBooted(live) } as const;
+    const isUnreachable = live === undefined;
+    const isInconclusive = isUnreachable || isBooted(live);
+    const finding = { check: "talos-api", message, isInconclusive, isUnreachable } as const;
     return { findings: [finding], instances: {}, heartbeat: undefined };
   }
   const failures: Partial<Record<Check, string | undefined>> = {
@@ -108,10 +112,12 @@ export function evaluate(evidence: Evidence): Observation {
     name,
     JSON.stringify([Object.entries(versions).sort(), known?.pods[name]?.instance]),
   ]);
+  const unknown = inconclusiveChecks(components, evidence);
   return {
     findings: TOLERABLE_CHECKS.flatMap((check) => {
       const message = failures[check]?.slice(0, MAX_MESSAGE_LENGTH);
-      return message === undefined ? [] : { check, message };
+      if (message === undefined) return [];
+      return { check, message, ...unknown.includes(check) && { isInconclusive: true } };
     }),
     instances: {
       kubelet: `${components.kubelet?.startedMs} ${components.kubeletSpec?.updatedMs}`,
@@ -141,7 +147,27 @@ export function servesApi(findings: readonly Finding[]): boolean {
  * API server look safe to remove.
  */
 export function mayServeApi(findings: readonly Finding[]): boolean {
-  return servesApi(findings) || findings.some(({ isInconclusive }) => isInconclusive);
+  return servesApi(findings) ||
+    findings.some(({ check, isInconclusive, isUnreachable }) =>
+      (check === "talos-api" || check === "kube-apiserver-readyz") && isInconclusive &&
+      !isUnreachable
+    );
+}
+
+/** The checks whose call has failed, unless Talos itself reports the component as down. */
+function inconclusiveChecks(
+  { staticPods, podFiles, isEtcdHealthy }: MachineComponents,
+  { etcd, node, readyz }: Evidence,
+): Check[] {
+  const ready = POD_CHECKS.filter((name) =>
+    staticPods.some((pod) => pod.name === name && !podFailure(pod, undefined, podFiles?.rendered))
+  );
+  const checks: Check[] = typeof node === "string" ? ["node", "node-lease", ...ready] : [];
+  if (typeof etcd === "string" && isEtcdHealthy !== false) checks.push("etcd");
+  if (readyz?.isUnanswered && ready.includes("kube-apiserver")) {
+    checks.push("kube-apiserver-readyz");
+  }
+  return checks;
 }
 
 function talosFailures({ stage, status }: LiveStatus): Partial<Record<Check, string>> {
@@ -236,7 +262,7 @@ function podFailure(
   }
   // The mirror pod may be left from an earlier boot, and the status may be that of the previous pod.
   // Only both together prove that the current pod runs.
-  if (status === undefined) return "has not started";
+  if (status === undefined) return "has no status from the kubelet";
   if (!status.isReady) return `is not ready${status.reason === "" ? "" : ` (${status.reason})`}`;
   if (node === undefined) return undefined;
   if (typeof node === "string") return "cannot be verified without the machine's API server";

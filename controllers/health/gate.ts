@@ -11,6 +11,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { group, one, parent, quiet, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
+import type { OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -67,6 +68,8 @@ export interface GatedChange {
   readonly change: string;
   /** The checks that failed before the change. */
   readonly tolerated?: readonly string[] | undefined;
+  /** Without it, the outcome checks are not run. */
+  readonly baseline?: OutcomeBaseline | undefined;
 }
 
 /** The failed checks of a machine, and whether the failures are persistent. */
@@ -74,6 +77,8 @@ export interface Baseline {
   readonly findings: readonly Finding[];
   /** False while the failures are new: a component may only be starting. */
   readonly isSettled: boolean;
+  /** Before a change: what the outcome checks will compare the machine with. */
+  readonly outcomes?: OutcomeBaseline | undefined;
 }
 
 /** Checks machines by ID. An unreachable machine fails its checks; it causes no exception. */

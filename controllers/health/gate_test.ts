@@ -85,7 +85,7 @@ Deno.test("no amount of time replaces missing evidence", () => {
     [{ components: { kubelet: { startedMs: 300, isHealthy: false } } }, /kubelet is not healthy/],
     [{ components: { kubeletSpec: { ...SPEC, unrendered: ["maxPod"] } } }, /render.* maxPod/],
     [{ components: { staticPods: [] } }, /kube-apiserver has no static pod/],
-    [pod({ status: undefined }), /kube-apiserver has not started/],
+    [pod({ status: undefined }), /kube-apiserver has no status from the kubelet/],
     [pod({ isRendered: false }), /no static pod for its new configuration/],
     [pod({ status: { isReady: false, reason: "CrashLoopBackOff" } }), /CrashLoopBackOff/],
     [{ components: { podFiles: { wanted: "1211", rendered: "1111" } } }, /cannot render the audit/],

@@ -91,7 +91,11 @@ export async function recheckCluster(
   );
   const results = await Promise.all(
     select(changed, recheck, facts).map(async (slot) => {
-      const change = { change: String(slot.number), tolerated: toleratedOf(slot) };
+      const change = {
+        change: String(slot.number),
+        tolerated: toleratedOf(slot),
+        baseline: slot.baseline,
+      };
       const { findings, isSettled } = await gate.recheck(slot.machine, change, reader, signal);
       if (findings.length === 0) return [];
       const failure = describeFindings(findings);

@@ -29,7 +29,7 @@ import { type Finding, regressions } from "../health/checks.ts";
 import type { HealthGate, HealthReader } from "../health/gate.ts";
 import { selectForBaseline } from "./canary.ts";
 import { findEnded } from "./slot_plan.ts";
-import { candidatesOf, queueOf, type Regression, type SlotFacts } from "./slot_queue.ts";
+import { candidatesOf, queueOf, RECENT, type Regression, type SlotFacts } from "./slot_queue.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
 
 /** The state of the machines of a set. */
@@ -55,8 +55,6 @@ interface Checking {
 
 /** How many machines are checked for one purpose in one reconciliation. */
 const BATCH = 32;
-/** How many of the last changed machines are checked even though their status is ready. */
-const RECENT = 5;
 /** A slot holder is checked after this time, to say why the others wait, in ms. */
 const EXPLAIN_AFTER_MS = 10_000;
 /** A machine that is unreachable for longer does not keep a rollout open, in ms. */
@@ -91,6 +89,7 @@ export async function withHealth(
   return {
     ...checked,
     baselines: new Map(baselines.map(({ id, findings }) => [id, findings])),
+    outcomes: new Map(baselines.map(({ id, outcomes }) => [id, outcomes])),
     unsettled: baselines.filter(({ isSettled }) => !isSettled).map(({ id }) => id),
   };
 }
@@ -108,7 +107,11 @@ async function findRegressions(
     return [{ machine, change, findings }];
   };
   const rechecks = selectChanged(facts, members).map(async (slot) => {
-    const change = { change: String(slot.number), tolerated: toleratedOf(slot) };
+    const change = {
+      change: String(slot.number),
+      tolerated: toleratedOf(slot),
+      baseline: slot.baseline,
+    };
     const { findings, isSettled } = await gate.recheck(slot.machine, change, reader, signal);
     return report(slot, findings).map((regression) => ({ ...regression, isRecent: !isSettled }));
   });
@@ -121,7 +124,7 @@ async function findRegressions(
   return (await Promise.all([...rechecks, ...holders])).flat();
 }
 
-/** The changed machines to check again: the last few, and those that look unhealthy. */
+/** The changed machines to check again: the first, the last few, and those that look unhealthy. */
 function selectChanged({ current, members }: SlotFacts, inputs: Members): MachineSlot[] {
   const locked = lockedIn(inputs);
   const staying = new Set(members.filter(({ isLeaving }) => !isLeaving).map(({ id }) => id));
@@ -153,7 +156,8 @@ function selectChanged({ current, members }: SlotFacts, inputs: Members): Machin
     const spec = summaries.get(machine)?.spec;
     return wasWell ? spec?.ready !== true : spec?.silentSince !== undefined;
   });
-  return [...new Set([...suspects.slice(0, BATCH), ...changed.slice(-RECENT)])];
+  const watched = changed.filter(({ baseline }) => baseline !== undefined);
+  return [...new Set([...suspects.slice(0, BATCH), ...watched, ...changed.slice(-RECENT)])];
 }
 
 /**

@@ -29,6 +29,7 @@ import {
   candidatesOf,
   findStop,
   queueOf,
+  RECENT,
   type Regression,
   type SlotFacts,
   type SlotMember,
@@ -74,6 +75,14 @@ export function findEnded(facts: SlotFacts): MachineSlot | undefined {
   });
 }
 
+/** Baselines are large, so only the canaries, the first and the last few machines keep theirs. */
+function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
+  return changed.map((slot, at) => {
+    const { baseline: _, ...trimmed } = slot;
+    return slot.isCanary || at === 0 || at >= changed.length - RECENT ? slot : trimmed;
+  });
+}
+
 function releaseSlot(ended: MachineSlot, facts: SlotFacts): SlotPlan {
   const { current: { slots, changed = [], reason }, etcd } = facts;
   const member = facts.members.find(({ id }) => id === ended.machine);
@@ -82,7 +91,7 @@ function releaseSlot(ended: MachineSlot, facts: SlotFacts): SlotPlan {
   const plan = write(facts, {
     slots: slots.filter((slot) => slot !== ended),
     changed: isPresent && ended.purpose !== "repair"
-      ? [...changed.filter(({ machine }) => machine !== ended.machine), ended]
+      ? trimBaselines([...changed.filter(({ machine }) => machine !== ended.machine), ended])
       : [...changed],
   });
   // The etcd member of a machine that was unhealthy before, or waits for a fix, need not be healthy.
@@ -206,7 +215,7 @@ function etcdWait(message: string, { current }: SlotFacts): Reason {
 function slotFor(
   { id, slotRequest, purpose = "", marks }: Candidate,
   number: bigint,
-  { baselines, current, nowMs }: SlotFacts,
+  { baselines, outcomes, regressions, unsettled, current, nowMs }: SlotFacts,
 ): MachineSlot {
   const baseline = baselines?.get(id);
   const earlier = current.changed?.find(({ machine }) => machine === id);
@@ -217,12 +226,14 @@ function slotFor(
   const before = isKnown
     ? { tolerated, wasWell: tolerated.length === 0 }
     : earlier ?? { tolerated, wasWell: slotRequest === SlotRequest.HEALTHY };
+  const isWorse = unsettled?.includes(id) || regressions?.some(({ machine }) => machine === id);
   return create(MachineSlotSchema, {
     machine: id,
     purpose,
     number,
     tolerated: before.tolerated,
     wasWell: before.wasWell,
+    baseline: isWorse && earlier?.baseline || (outcomes?.get(id) ?? earlier?.baseline),
     since: timestampFromMs(nowMs),
     ...marks,
   });

@@ -3,10 +3,13 @@
 /** The machines of a set that wait for a rollout slot, and the order in which they get one. @module */
 
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
-import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
+import type { MachineSlot, OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { type Finding, servesApi } from "../health/checks.ts";
+
+/** How many of the last changed machines are checked even though their status is ready. */
+export const RECENT = 5;
 
 /** The operation that uses a slot; empty for a configuration change. Stored. */
 export type SlotPurpose = "" | "upgrade" | "repair";
@@ -76,6 +79,8 @@ export interface SlotFacts {
   readonly isClusterUpgrading?: boolean;
   /** The failed checks of machines that may be next. Only these machines get a slot. */
   readonly baselines?: ReadonlyMap<string, readonly Finding[]>;
+  /** What works on the machines in `baselines`. */
+  readonly outcomes?: ReadonlyMap<string, OutcomeBaseline | undefined>;
   /** The machines in `baselines` whose failures are too recent to be tolerated. */
   readonly unsettled?: readonly string[];
   /** The regressions of machines that hold a slot or were already changed. */

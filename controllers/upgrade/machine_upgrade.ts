@@ -149,7 +149,7 @@ function gatedChange(
   const { step, failure, installed, target } = current.spec;
   const isGated = step === Step.RECOVER ||
     step === Step.NONE && failure !== "" && isSameImage(installed, target);
-  return isGated ? { change: ticketOf(current), tolerated: slotState.slot?.tolerated } : undefined;
+  return isGated ? { ...slotState.slot, change: ticketOf(current) } : undefined;
 }
 
 async function gatherFacts(

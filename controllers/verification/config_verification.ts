@@ -150,7 +150,7 @@ export async function checkHealth(
   if (live === undefined) return { isBroken };
   if (isApplied) {
     if (phase === Phase.PASSED || !isSettling) return {};
-    const change = { change: sha256, tolerated: slot?.tolerated };
+    const change = { ...slot, change: sha256 };
     return { isBroken, verdict: await gate.check(id, change, reader, signal) };
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;

@@ -246,6 +246,7 @@ export class Components {
       nodename: this.#node,
       registersNode: true,
       kubelet: this.#kubeletService,
+      isEtcdHealthy: this.isEtcdHealthy,
       kubeletSpec: boot &&
         { createdMs: boot.startedMs, updatedMs: boot.kubelet.specMs, unrendered: [] },
       staticPods: [...boot?.manifests ?? []].map(([name, manifest]) => (

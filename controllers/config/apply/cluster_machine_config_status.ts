@@ -249,7 +249,7 @@ async function checkHealth(
     : undefined;
   if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
   // Every call that changes the machine is preceded by a write of its status.
-  const change = { change: String(current.metadata.version), tolerated: slotState.slot?.tolerated };
+  const change = { ...slotState.slot, change: String(current.metadata.version) };
   const verdict = await gate.check(id, change, reader, signal);
   return { quorumRisk, verdict: withProbes(verdict, inputs.admission) };
 }

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSLxAgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIjIKCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAiJ7CgxTdXNwZWN0UGF0Y2gSCgoCaWQYASABKAkSFAoMZmlyc3RfY2hhbmdlGAIgASgEEhMKC2xhc3RfY2hhbmdlGAMgASgEEhIKCmlzX2luX2RpZmYYBCABKAgSFAoHbWFuYWdlchgFIAEoCUgAiAEBQgoKCF9tYW5hZ2VyIjsKFEF1dG9SZXZlcnRTdGF0dXNTcGVjEiMKB3JldmVydHMYASADKAsyEi5iYXR1dGEuQXV0b1JldmVydCLnAQoKQXV0b1JldmVydBInCgVzdGF0ZRgBIAEoDjIYLmJhdHV0YS5BdXRvUmV2ZXJ0LlN0YXRlEiMKBXBhdGNoGAIgASgLMhQuYmF0dXRhLlN1c3BlY3RQYXRjaBIPCgdtYWNoaW5lGAMgASgJEg8KB2ZhaWx1cmUYBCABKAkSDgoGcmVhc29uGAUgASgJEigKBHRpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIi8KBVN0YXRlEgsKB1BFTkRJTkcQABIMCghSRVZFUlRFRBABEgsKB1NLSVBQRUQQAmIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAJiBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -53,7 +53,7 @@ export type HealthGateFailureSpec = Message<"batuta.HealthGateFailureSpec"> & {
   summary: string;
 
   /**
-   * The error of a probe.
+   * The error of a probe, or the finding of an outcome check.
    *
    * @generated from field: string detail = 5;
    */
@@ -124,6 +124,13 @@ export enum HealthGateFailureSpec_Evidence {
    * @generated from enum value: PROBE = 2;
    */
   PROBE = 2,
+
+  /**
+   * An outcome check that passed before the change keeps failing.
+   *
+   * @generated from enum value: OUTCOME = 3;
+   */
+  OUTCOME = 3,
 }
 
 /**

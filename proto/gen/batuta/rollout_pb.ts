@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIpkBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJIroBCgtNYWNoaW5lU2xvdBIPCgdtYWNoaW5lGAEgASgJEhAKCHdhc193ZWxsGAIgASgIEikKBXNpbmNlGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZudW1iZXIYBCABKAQSDwoHcHVycG9zZRgFIAEoCRIRCgl0b2xlcmF0ZWQYBiADKAkSEQoJaXNfY2FuYXJ5GAcgASgIEhYKDmNvbmZpZ192ZXJzaW9uGAggASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIpkBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJIuUBCgtNYWNoaW5lU2xvdBIPCgdtYWNoaW5lGAEgASgJEhAKCHdhc193ZWxsGAIgASgIEikKBXNpbmNlGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZudW1iZXIYBCABKAQSDwoHcHVycG9zZRgFIAEoCRIRCgl0b2xlcmF0ZWQYBiADKAkSEQoJaXNfY2FuYXJ5GAcgASgIEhYKDmNvbmZpZ192ZXJzaW9uGAggASgJEikKCGJhc2VsaW5lGAwgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSKRAQoPT3V0Y29tZUJhc2VsaW5lEg4KBmNoZWNrcxgBIAMoCRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -130,6 +130,13 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
    * @generated from field: string config_version = 8;
    */
   configVersion: string;
+
+  /**
+   * Absent if the machine could not be read, and in a slot of release 0.3.0.
+   *
+   * @generated from field: batuta.OutcomeBaseline baseline = 12;
+   */
+  baseline?: OutcomeBaseline | undefined;
 };
 
 /**
@@ -138,4 +145,65 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
  */
 export const MachineSlotSchema: GenMessage<MachineSlot> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 1);
+
+/**
+ * What worked on a machine before a change. The health gate compares the machine with it.
+ *
+ * @generated from message batuta.OutcomeBaseline
+ */
+export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
+  /**
+   * The outcome checks that could be run. The others are not run after the change.
+   *
+   * @generated from field: repeated string checks = 1;
+   */
+  checks: string[];
+
+  /**
+   * The faults that existed already, as CHECK/ITEM.
+   *
+   * @generated from field: repeated string faults = 2;
+   */
+  faults: string[];
+
+  /**
+   * @generated from field: string node_name = 3;
+   */
+  nodeName: string;
+
+  /**
+   * A hash of the settings that decide the node name.
+   *
+   * @generated from field: string name_settings = 4;
+   */
+  nameSettings: string;
+
+  /**
+   * The DaemonSets that had a ready pod on the node, as NAMESPACE/NAME/REVISION.
+   *
+   * @generated from field: repeated string daemon_sets = 5;
+   */
+  daemonSets: string[];
+
+  /**
+   * Hashes of the UIDs of the running pods.
+   *
+   * @generated from field: repeated string pods = 6;
+   */
+  pods: string[];
+
+  /**
+   * A hash of what decides whether the kubelet admits a pod.
+   *
+   * @generated from field: string admission = 7;
+   */
+  admission: string;
+};
+
+/**
+ * Describes the message batuta.OutcomeBaseline.
+ * Use `create(OutcomeBaselineSchema)` to create a new message.
+ */
+export const OutcomeBaselineSchema: GenMessage<OutcomeBaseline> = /*@__PURE__*/
+  messageDesc(file_batuta_rollout, 2);
 
