@@ -37,6 +37,7 @@ import { affiliateDeleteTasksController } from "./kubernetes/discovery/delete_ta
 import { bootstrapManifestStatusController } from "./kubernetes/manifests/bootstrap_status.ts";
 import { manifestsStatusController } from "./kubernetes/manifests/cluster_status.ts";
 import { manifestGroupStatusController } from "./kubernetes/manifests/group_status.ts";
+import { nodeMetadataController } from "./kubernetes/node_metadata.ts";
 import { nodeAuditController } from "./kubernetes/node_audit.ts";
 import { kubernetesNodesController } from "./kubernetes/nodes.ts";
 import { annotatedServicesController } from "./kubernetes/services/annotated.ts";
@@ -180,6 +181,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
     kubernetesStatusController(adapters),
     kubernetesNodesController(),
     nodeAuditController(adapters),
+    nodeMetadataController(adapters),
     affiliatesController(adapters),
     affiliateDeleteTasksController(),
     manifestGroupStatusController(adapters),

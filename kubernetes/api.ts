@@ -18,6 +18,7 @@ import {
 import { type JobCalls, jobCalls } from "./jobs.ts";
 import { type NodeEvidence, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
+import { type NodeMetadataCalls, nodeMetadataCalls } from "./node_metadata.ts";
 import { listObjects, type ObjectEvent, watchObjects } from "./watch.ts";
 import {
   asText,
@@ -58,7 +59,7 @@ export type Eviction =
   };
 
 /** All methods except `health` throw a `CodedError`, with `unavailable` on a timeout. */
-export interface KubernetesApi extends JobCalls, ProbePodCalls {
+export interface KubernetesApi extends JobCalls, NodeMetadataCalls, ProbePodCalls {
   /** Checks whether the API is ready. An API that hangs is reported as not ready within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   /** A node, its Lease, and the mirror pods of the named control plane components. */
@@ -130,6 +131,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     listLeavingPods: async (target, node, options) =>
       (await listPods(caller, target, node, options)).filter(isEvictedByDrain),
     ...jobCalls(caller),
+    ...nodeMetadataCalls(caller),
     ...probePodCalls(caller),
     evict: (target, pod, options) => evict(caller, target, pod, options),
     deleteNode: async (target, node, options) => {

@@ -40,6 +40,7 @@ import { ImagePullRequest } from "./kubernetes/image_pull_request.ts";
 import { ImagePullStatus } from "./kubernetes/image_pull_status.ts";
 import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesManifestGroupStatus } from "./kubernetes/kubernetes_manifest_group_status.ts";
+import { NodeMetadataStatus } from "./kubernetes/node_metadata_status.ts";
 import { KubernetesNodeAuditResult } from "./kubernetes/kubernetes_node_audit_result.ts";
 import { KubernetesRelease, KubernetesReleaseList } from "./kubernetes/kubernetes_release.ts";
 import { KubernetesRollout } from "./kubernetes/kubernetes_rollout.ts";
@@ -381,6 +382,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   KubernetesManifestGroup,
   KubernetesManifestGroupStatus,
   KubernetesNodeAuditResult,
+  NodeMetadataStatus,
   KubernetesRollout,
   KubernetesServices,
   KubernetesSession,

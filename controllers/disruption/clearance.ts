@@ -39,6 +39,16 @@ export function repairTicketOf({ number }: MachineSlot): string {
   return `repair/${number}`;
 }
 
+/** The ticket of a new node name, node IP or NoExecute taint. */
+export function nodeTicketOf(serial: number): string {
+  return `node/${serial}`;
+}
+
+/** Such a change stops pods without the graceful shutdown of a reboot, so `basic` drains for it too. */
+export function isNodeTicket(ticket: string): boolean {
+  return ticket.startsWith("node/");
+}
+
 /** Why the operation with this ticket must wait; absent if it may take the machine down. */
 export function findDisruptionWait(disruption: Disruption, ticket: string): Reason | undefined {
   if (!disruption?.tickets.includes(ticket)) return DisruptionReason.WaitingForDisruptionBudget();

@@ -17,6 +17,7 @@ import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts"
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
@@ -31,6 +32,7 @@ export const DEMAND_INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
   setNode: one(MachineSetNode),
   config: one(ClusterMachineConfigStatus),
+  taints: one(NodeMetadataStatus),
   upgrade: one(MachineUpgrade),
   slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
   request: one(DisruptionRequest),
@@ -66,14 +68,14 @@ export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
   const repair = facts.slots?.spec.slots.find((slot) =>
     slot.machine === machine.metadata.id && slot.purpose === REPAIR_PURPOSE
   );
-  const ticket = facts.config?.spec.disruptionTicket;
+  const tickets = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
   const request = findRequest(machine, facts)?.spec;
   return [
     ...repair
       ? [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(repair), isForUnhealthy: true }]
       : [],
     ...ofUpgrade(facts),
-    ...ticket ? [{ purpose: Purpose.CONFIG, ticket }] : [],
+    ...tickets.map((ticket) => ({ purpose: Purpose.CONFIG, ticket })),
     ...request && request.purpose !== Purpose.REMOVAL
       ? [{ purpose: request.purpose, ticket: request.ticket }]
       : [],

@@ -33,6 +33,7 @@ import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type GatedChange, HEALTH_POLL_MS } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";
+import { isNodeTicket } from "./clearance.ts";
 import { type Demand, type DemandFacts, findRequest, listDemands } from "./demands.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
@@ -185,10 +186,10 @@ function findWait({ id, budget, restoreHold, record }: Situation): Move | undefi
 function needsDrain({ record, demands, drainMode, hasNode }: Situation): boolean {
   if (!hasNode || record.hasStarted) return false;
   if (record.isBroken && record.purpose !== Purpose.DRAIN) return false;
-  return demands.some(({ purpose }) =>
+  return demands.some(({ purpose, ticket }) =>
     purpose === Purpose.DRAIN ||
     purpose !== Purpose.REPAIR && drainMode !== "none" &&
-      (purpose !== Purpose.CONFIG || drainMode === "strict")
+      (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeTicket(ticket))
   );
 }
 

@@ -59,6 +59,7 @@ function decide(fields: Fields, facts: Partial<ProcedureFacts>): string {
     config: fakeResource(ClusterMachineConfigStatus, "m", { disruptionTicket: "t" }),
     setNode: undefined,
     upgrade: undefined,
+    taints: undefined,
     slots: undefined,
     request: undefined,
     restoreHold: undefined,

@@ -12,6 +12,7 @@ import type { Input } from "../../cosi/inputs.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { ManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { PENDING_CONFIG_RISKS } from "./config/machine_facts.ts";
+import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import { pendingPruningRisks } from "./pruning.ts";
 import type { LocatedRisk } from "./risk.ts";
@@ -31,6 +32,7 @@ export function pendingRisks(
 ): Readonly<Record<string, Input<ResourceType, readonly LocatedRisk[]>>> {
   return {
     config: PENDING_CONFIG_RISKS,
+    taints: PENDING_TAINTS,
     images: PENDING_IMAGE_RISKS,
     downgrades: PENDING_DOWNGRADES,
     pruning: pendingPruningRisks(manifestText),

@@ -5,11 +5,13 @@
 import type { Boot } from "./boot.ts";
 import { stableHostname } from "../hardware.ts";
 import type { MachineConfig } from "../machine_config.ts";
+import { publishNodeSpecs } from "../kubernetes/node_specs.ts";
 import { publishConfig, publishHostname } from "../network/network.ts";
 
 /** Activates a configuration and publishes the resources that derive from it. */
 export function applyTo(boot: Boot, config: MachineConfig): void {
   boot.config = config;
+  publishNodeSpecs(boot);
   publishHostname(boot, config.facts.hostname ?? stableHostname(boot.core.hardware.uuid));
   publishConfig(boot);
   boot.core.changed.fire();

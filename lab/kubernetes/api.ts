@@ -10,6 +10,7 @@
  * @module
  */
 
+import { asTree, valueAt } from "../../kubernetes/objects.ts";
 import { parseRelease } from "../../lang/version.ts";
 import { listOrWatch } from "./collection.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
@@ -25,7 +26,7 @@ import {
   notFound,
   parseJson,
 } from "./messages.ts";
-import { isTree } from "../machine_config.ts";
+import { readTaints } from "./node_apply.ts";
 import type { PodTable } from "./pod_table.ts";
 
 /** The data that the handler serves. */
@@ -236,7 +237,7 @@ function oneNode(
   }
 }
 
-/** Patches a node. Only `spec.unschedulable` is supported, which is enough for cordoning. */
+/** Applies a merge patch to a node. */
 function patchNode(
   node: NodeRecord,
   body: string,
@@ -245,11 +246,28 @@ function patchNode(
 ): KubernetesReply {
   const patch = parseJson(body);
   if (patch === undefined) return failure(400, "BadRequest", "the patch is not JSON");
-  const spec = isTree(patch) && isTree(patch.spec) ? patch.spec : undefined;
-  if (spec === undefined || !("unschedulable" in spec)) {
-    return failure(422, "Invalid", "only spec.unschedulable can be patched here");
+  const { resourceVersion, labels } = asTree(valueAt(patch, "metadata"));
+  const { unschedulable, taints } = asTree(valueAt(patch, "spec"));
+  if ([labels, taints, unschedulable].every((field) => field === undefined)) {
+    return failure(
+      422,
+      "Invalid",
+      "only labels, taints and spec.unschedulable can be patched here",
+    );
   }
-  const patched = nodes.edit(node.spec.name, { unschedulable: spec.unschedulable === true });
+  if (resourceVersion !== undefined && resourceVersion !== String(node.resourceVersion)) {
+    return failure(409, "Conflict", "the object has been modified");
+  }
+  const merged = Object.entries({ ...node.metadata.labels, ...asTree(labels) })
+    .flatMap(([key, value]) => typeof value === "string" ? [[key, value] as const] : []);
+  const patched = nodes.edit(node.spec.name, {
+    ...unschedulable !== undefined && { unschedulable: unschedulable === true },
+    metadata: {
+      ...node.metadata,
+      labels: Object.fromEntries(merged),
+      ...taints !== undefined && { taints: readTaints(asTree(patch)) },
+    },
+  });
   return json(200, renderNode(patched ?? node, nowMs));
 }
 

@@ -8,6 +8,7 @@
  */
 
 import { asText, valueAt } from "../../kubernetes/objects.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { publishNodeStatus } from "../network/network.ts";
 import { untilAny } from "../signal.ts";
@@ -15,6 +16,7 @@ import { publishStatus } from "../boot/status.ts";
 import { REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import type { ApiServerTrust, ClusterWorld } from "../world.ts";
 import { versionOf } from "./components.ts";
+import { wantedMetadataOf } from "./node_specs.ts";
 import type { NodeRecord, NodeSpec } from "./node_table.ts";
 import type { KubeletSpec } from "./runtime.ts";
 
@@ -107,13 +109,14 @@ function hasPodNetwork({ config }: Boot, { objects, real }: ClusterWorld): boole
 }
 
 function nodeOf(boot: Boot, { nodeName, image }: KubeletSpec): NodeSpec {
-  const { core: { hardware }, config } = boot;
+  const { hardware } = boot.core;
   return {
     name: nodeName,
     machineId: hardware.uuid,
     bootId: boot.id,
     addresses: [hardware.address],
-    labels: config?.facts.nodeLabels ?? {},
+    ...wantedMetadataOf(boot),
+    registersTaints: talosMinor(boot.version) >= 14,
     isControlPlane: isControlPlane(boot),
     kubeletVersion: versionOf(image),
     osImage: `Talos (${boot.version})`,

@@ -15,9 +15,10 @@ export function renderNode(node: NodeRecord, nowMs: number) {
   const isSilent = node.isUnknown === true;
   const ready = isSilent ? "Unknown" : node.isReady ? "True" : "False";
   const role = spec.isControlPlane ? { "node-role.kubernetes.io/control-plane": "" } : {};
-  const taints = spec.isControlPlane
-    ? { taints: [{ key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" }] }
-    : {};
+  const taints = [
+    ...Object.keys(role).map((key) => ({ key, effect: "NoSchedule" })),
+    ...node.metadata.taints,
+  ];
   return {
     kind: "Node",
     apiVersion: "v1",
@@ -31,10 +32,13 @@ export function renderNode(node: NodeRecord, nowMs: number) {
         "kubernetes.io/hostname": spec.name,
         "kubernetes.io/os": "linux",
         ...role,
-        ...spec.labels,
+        ...node.metadata.labels,
       },
     },
-    spec: { ...(node.unschedulable ? { unschedulable: true } : {}), ...taints },
+    spec: {
+      ...(node.unschedulable ? { unschedulable: true } : {}),
+      ...taints.length > 0 && { taints },
+    },
     status: {
       capacity: CAPACITY,
       allocatable: CAPACITY,

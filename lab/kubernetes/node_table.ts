@@ -7,6 +7,8 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import type { Taint } from "../../talos/config/node_metadata.ts";
+import { type AppliedMetadata, applyNodeMetadata } from "./node_apply.ts";
 
 /** A static pod. */
 export interface StaticPod {
@@ -32,7 +34,11 @@ export interface NodeSpec {
   readonly machineId: string;
   readonly bootId?: string;
   readonly addresses: readonly string[];
+  /** The labels and taints that Talos wants the Node to have. */
   readonly labels: Readonly<Record<string, string>>;
+  readonly taints?: readonly Taint[];
+  /** Since Talos 1.14, the kubelet registers a new Node with them. */
+  readonly registersTaints?: boolean;
   readonly isControlPlane: boolean;
   /** The kubelet's version, with the `v` prefix. */
   readonly kubeletVersion: string;
@@ -43,6 +49,7 @@ export interface NodeSpec {
 /** A node as it is stored. */
 export interface NodeRecord {
   readonly spec: NodeSpec;
+  readonly metadata: AppliedMetadata;
   readonly uid: string;
   readonly createdMs: number;
   readonly resourceVersion: number;
@@ -89,6 +96,10 @@ export class NodeTable {
     }
     const node: NodeRecord = {
       spec,
+      metadata: updatedByTalos(
+        { labels: {}, taints: spec.registersTaints && spec.taints || [] },
+        spec,
+      ),
       uid: crypto.randomUUID(),
       createdMs: this.#nowMs(),
       resourceVersion: ++this.#version,
@@ -102,7 +113,7 @@ export class NodeTable {
   /** Updates a node and returns it, or `undefined` if it does not exist. */
   edit(
     name: string,
-    changes: Partial<Pick<NodeRecord, "isReady" | "isUnknown" | "unschedulable">>,
+    changes: Partial<Pick<NodeRecord, "isReady" | "isUnknown" | "unschedulable" | "metadata">>,
   ): NodeRecord | undefined {
     const old = this.#nodes.get(name);
     if (old === undefined) return undefined;
@@ -154,7 +165,10 @@ export class NodeTable {
   }
 
   #store(node: NodeRecord): NodeRecord {
-    const stored = { ...node, resourceVersion: ++this.#version };
+    const metadata = node.silentSinceMs === undefined
+      ? updatedByTalos(node.metadata, node.spec)
+      : node.metadata;
+    const stored = { ...node, metadata, resourceVersion: ++this.#version };
     this.#nodes.set(node.spec.name, stored);
     this.#publish({ type: "MODIFIED", node: stored });
     return stored;
@@ -163,4 +177,8 @@ export class NodeTable {
   #publish(change: NodeChange): void {
     for (const listener of [...this.#listeners]) listener(change);
   }
+}
+
+function updatedByTalos(metadata: AppliedMetadata, spec: NodeSpec): AppliedMetadata {
+  return applyNodeMetadata(metadata, { taints: [], ...spec }, spec.isControlPlane);
 }

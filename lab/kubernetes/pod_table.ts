@@ -9,6 +9,7 @@
  * @module
  */
 
+import { isEvicting } from "../../talos/config/node_metadata.ts";
 import { BarePodTable } from "./bare_pods.ts";
 import { JobTable } from "./jobs.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
@@ -146,10 +147,11 @@ export class PodTable {
     return pod.endsSinceMs === undefined && this.#isAnswering(pod.node);
   }
 
-  /** Deletes the pods of deleted nodes, creates missing pods, and schedules pending pods. */
+  /** Deletes the pods of deleted or tainted nodes, creates missing pods, and schedules pending pods. */
   #schedule(): void {
     for (const [uid, { pod }] of this.#replicas) {
-      if (pod.node !== "" && this.#nodes.find(pod.node) === undefined) this.#replicas.delete(uid);
+      const isLost = this.#nodes.find(pod.node)?.metadata.taints.some(isEvicting) ?? true;
+      if (pod.node !== "" && isLost) this.#replicas.delete(uid);
     }
     for (const deployment of this.#deployments) {
       const present = this.#replicasOf(deployment).filter(({ pod }) =>
@@ -189,7 +191,8 @@ export class PodTable {
   #nodesFor(deployment: Deployment): NodeRecord[] {
     const { onControlPlanes = false, toleratesCordon = false } = deployment;
     return this.#nodes.list()
-      .filter(({ spec, unschedulable }) =>
+      .filter(({ spec, unschedulable, metadata }) =>
+        metadata.taints.every(({ effect }) => effect === "PreferNoSchedule") &&
         this.#isAnswering(spec.name) && (toleratesCordon || !unschedulable) &&
         (onControlPlanes || !spec.isControlPlane)
       );

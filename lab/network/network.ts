@@ -210,7 +210,7 @@ export function publishNodeStatus(
       nodename: node.spec.name,
       nodeReady: node.isReady,
       unschedulable: node.unschedulable,
-      labels: { ...node.spec.labels },
+      labels: { ...node.metadata.labels },
     }),
   );
 }

@@ -37,6 +37,13 @@ export const KubernetesReason = defineReasons({
     description: "Kubernetes has not finished deleting objects of a manifest group.",
     nextStep: "Batuta continues when the objects are gone. If this lasts, check their finalizers.",
   },
+  NodeMetadataConflict: {
+    severity: "actionRequired",
+    message: (node: string, keys: string) =>
+      `node "${node}" already has another value for these labels or taints: ${keys}`,
+    description: "The server does not overwrite a label or taint that somebody else has set.",
+    nextStep: "Remove it from the Node with kubectl, or from the config patch.",
+  },
   BootstrapManifestsOutOfSync: {
     severity: "blocked",
     message: (count: number, objects: string) =>

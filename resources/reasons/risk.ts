@@ -33,6 +33,26 @@ export const RiskReason = defineReasons({
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
     "Restore the previous value, or acknowledge the risk if you migrate the cluster yourself.",
   ),
+  NodeIdentityChanged: risk(
+    "A running machine would get another node name or node IP. Local volumes stay bound to the old Node.",
+    "Undo the change, or move the node's data and acknowledge the risk.",
+  ),
+  HostnameNotUnique: risk(
+    "A machine would get a host name that another member of the cluster has or gets.",
+    "Limit the patch to one machine, or use a host name pattern.",
+  ),
+  NoMatchingAddress: risk(
+    "The subnets of the configuration leave the kubelet or etcd without an address.",
+    "Correct the subnet in the config patch.",
+  ),
+  TaintEvictsPods: risk(
+    "A new NoExecute taint removes the pods that do not tolerate it.",
+    "Add tolerations or capacity on other nodes, and acknowledge the risk.",
+  ),
+  TaintNotInEffect: risk(
+    "A worker's configuration has a taint that never reached its Node. Setting it changes where pods run.",
+    "Remove the taint from its config patch, or acknowledge the risk to set it.",
+  ),
   ImageLosesExtensions: risk(
     "The new image lacks system extensions that the machine runs, and that no user has removed.",
     "List all extensions that the machine needs in its settings, or acknowledge the risk.",

@@ -10,6 +10,8 @@
  */
 
 import { readConfigRisks } from "../../controllers/risk/config/machine_facts.ts";
+import { duplicateNameRisk, nodeNameOf } from "../../controllers/risk/config/node_name.ts";
+import { summarize } from "../../controllers/risk/config/summary.ts";
 import type { Risk } from "../../controllers/risk/risk.ts";
 import { refOf, type Resource, type ResourceType } from "../../cosi/resource.ts";
 import { type Content, listResources, peekResource } from "../../cosi/typed.ts";
@@ -73,10 +75,15 @@ export async function checkJoiningMachines(
         peekResource(after, ClusterMachineConfigPatch, id)?.spec.patches,
       ]));
     const failing = new Map<string, Member[]>();
+    const nodeNames = new Set<string | undefined>();
     for (const members of alike.values().take(MAX_CHECKED)) {
       await context.pause();
-      const { error, found = [] } =
+      const { error, nodeName, found = [] } =
         members[0] && await check(context, configs, cluster, members[0]) || {};
+      if (nodeName && (members.length > 1 || nodeNames.has(nodeName))) {
+        found.push(duplicateNameRisk(nodeName));
+      }
+      nodeNames.add(nodeName);
       const machines = members.map(({ metadata }) => metadata.id);
       risks.push(...found.map((risk) => ({ risk, cluster: name, change, machines })));
       if (error) failing.set(error, [...failing.get(error) ?? [], ...members]);
@@ -95,14 +102,17 @@ async function check(
   configs: Configs,
   cluster: Resource<typeof Cluster>,
   member: Member,
-): Promise<{ error?: string; found?: Risk[] }> {
+): Promise<{ error?: string; found?: Risk[]; nodeName?: string | undefined }> {
   const { id } = member.metadata;
   const state = createOverlay(context.after);
   await addExamples(state, cluster, member, context.nowMs);
   const patched = await configs.generate(state, id);
   // The machines of an imported cluster run their configuration already.
   if ("data" in patched && !isImporting(cluster.metadata)) {
-    return { found: await readConfigRisks(member, patched.data, undefined, readerOf(state)) };
+    return {
+      found: await readConfigRisks(member, patched.data, undefined, readerOf(state)),
+      nodeName: nodeNameOf(summarize(patched.data).naming),
+    };
   }
   if (!("error" in patched)) return {};
   for (const { ref } of changesToTypes(context, ConfigPatch)) state.remove(ref);

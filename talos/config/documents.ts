@@ -73,7 +73,6 @@ export interface ConfigFacts {
   readonly installDisk: string | undefined;
   readonly installImage: string | undefined;
   readonly hostname: string | undefined;
-  readonly nodeLabels: Readonly<Record<string, string>>;
   readonly clusterId: string | undefined;
   readonly clusterSecret: string | undefined;
   readonly clusterName: string | undefined;
@@ -115,10 +114,6 @@ export function configFacts(documents: readonly ConfigDocument[]): ConfigFacts {
     installDisk: text("machine", "install", "disk"),
     installImage: text("machine", "install", "image"),
     hostname: textOf("HostnameConfig", "hostname") ?? text("machine", "network", "hostname"),
-    nodeLabels: {
-      ...asLabels(lookup(main, ["machine", "nodeLabels"])),
-      ...asLabels(at("KubeNodeConfig", "labels")),
-    },
     clusterId: textOf("DiscoveryIdentityConfig", "clusterID") ?? text("cluster", "id"),
     clusterSecret: textOf("DiscoveryIdentityConfig", "clusterSecret") ?? text("cluster", "secret"),
     clusterName: textOf("KubeClusterConfig", "clusterName") ?? text("cluster", "clusterName"),
@@ -191,12 +186,6 @@ function asNumber(value: unknown): number | undefined {
 
 function asTexts(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
-}
-
-function asLabels(value: unknown): Readonly<Record<string, string>> {
-  if (!isRecord(value)) return {};
-  const labels = Object.entries(value).filter(([, label]) => typeof label === "string");
-  return Object.fromEntries(labels) as Record<string, string>;
 }
 
 function storedPem(value: unknown): string | undefined {

@@ -33,7 +33,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { findDisruptionWait } from "../../disruption/clearance.ts";
+import { findDisruptionWait, isNodeTicket, nodeTicketOf } from "../../disruption/clearance.ts";
 import { findChangeBlocker, findJoinBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
@@ -167,7 +167,8 @@ function planApplyCall(
     };
   }
   const preRebootBootId = current.spec.preRebootBootId === boot ? boot : "";
-  const preparation = isRunning && preRebootBootId !== "" && prepareReboot(machine, current, facts);
+  const preparation = isRunning && (preRebootBootId !== "" || facts.nodeChange !== undefined) &&
+    prepareReboot(machine, current, facts);
   if (preparation) return preparation;
   const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
@@ -200,17 +201,19 @@ function beforeDryRun({ current, boot, disruption }: ApplyFacts, isRunning: bool
   };
 }
 
-/** The steps before a call that reboots the machine; absent once it may be made. */
+/** The steps before a call that reboots the machine or stops its pods; absent once it may be made. */
 function prepareReboot(
   machine: Resource<typeof ClusterMachine>,
   current: Status,
-  { disruption }: ApplyFacts,
+  { disruption, nodeChange, boot }: ApplyFacts,
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
   const { disruptionTicket, isRebootUnsent } = current.spec;
-  const ticket = disruptionTicket || `config/${current.metadata.version}`;
+  const ticket = nodeChange !== undefined && !isNodeTicket(disruptionTicket)
+    ? nodeTicketOf(current.metadata.version)
+    : disruptionTicket || `config/${current.metadata.version}`;
   const waiting = findDisruptionWait(disruption, ticket);
   if (waiting) return { ...kept(machine, current, { disruptionTicket: ticket }), waiting };
-  if (!isRebootUnsent) return undefined;
+  if (!isRebootUnsent || current.spec.preRebootBootId !== boot) return undefined;
   return { ...kept(machine, current, { isRebootUnsent: false }), retryAfterMs: 0 };
 }
 

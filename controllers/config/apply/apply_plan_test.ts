@@ -74,7 +74,7 @@ function progressOf(spec: SpecInit<typeof ClusterMachineConfigStatus>) {
   const { fields } = ClusterMachineConfigStatus.schema;
   const names = fields.filter(isAddedField).map(({ localName }) => localName);
   return Object.fromEntries(
-    Object.entries(spec).filter(([key, set]) => set && names.includes(key)),
+    Object.entries(spec).filter(([key, set]) => set && `${set}` && names.includes(key)),
   );
 }
 

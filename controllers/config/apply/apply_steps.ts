@@ -11,6 +11,10 @@ import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.
 import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
+import { addedTaints, formatTaint } from "../../../talos/config/node_metadata.ts";
+import { appliedOf } from "../../risk/config/machine_facts.ts";
+import type { NodeChange } from "../../risk/config/node_change.ts";
+import { summarize } from "../../risk/config/summary.ts";
 import { isLocked, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import type { Admission } from "../../verification/admission.ts";
@@ -32,6 +36,7 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly isPowerCycle?: boolean;
   /** Set if the change would reboot a control plane that etcd needs, or must return its slot. */
   readonly quorumRisk?: Reason | undefined;
+  readonly nodeChange?: NodeChange | undefined;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */
   readonly startedMs?: number;
@@ -73,7 +78,12 @@ export function applyPermanently(
   return {
     kind: "write",
     labels: machine.metadata.labels,
-    spec: { ...spec, ...newChange(facts, isRunning), lastChange: changeOf(previous, spec, nowMs) },
+    spec: {
+      ...spec,
+      ...newChange(facts, isRunning),
+      lastChange: changeOf(previous, spec, nowMs),
+      plannedTaints: plannedTaintsOf(current, config),
+    },
     // Without a reboot, no event may trigger the next reconcile.
     ...(isRunning ? { retryAfterMs: 1_000 } : {}),
     action: {
@@ -84,6 +94,20 @@ export function applyPermanently(
       ...(isConfirmation ? { isConfirmation } : {}),
     },
   };
+}
+
+/** The taints that this change, or an earlier one with a risk check for them, has added. */
+function plannedTaintsOf(
+  current: ApplyFacts["current"],
+  { spec }: PendingApply["config"],
+): string[] {
+  const { taints } = summarize(spec.data).node;
+  const added = addedTaints(current ? appliedOf(current).node.taints : [], taints);
+  return taints
+    .filter((taint) =>
+      added.includes(taint) || current?.spec.plannedTaints.includes(formatTaint(taint))
+    )
+    .map(formatTaint);
 }
 
 export function appliedSpec(

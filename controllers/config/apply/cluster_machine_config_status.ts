@@ -37,7 +37,7 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findYield } from "../../disruption/clearance.ts";
+import { findYield, isNodeTicket } from "../../disruption/clearance.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
@@ -48,7 +48,11 @@ import { leaveCluster, type RemovalPorts } from "../../removal/leave_cluster.ts"
 import { gatherRemovalFacts, REMOVAL_INPUTS } from "../../removal/removal_facts.ts";
 import { planRemoval } from "../../removal/removal_plan.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { CONFIG_RISK_SOURCES, findConfigHold } from "../../risk/config/machine_facts.ts";
+import {
+  CONFIG_RISK_SOURCES,
+  findConfigHold,
+  findNodeChange,
+} from "../../risk/config/machine_facts.ts";
 import type { EtcdPort } from "../../rollout/etcd_check.ts";
 import { findQuorumRisk, QUORUM_SOURCES } from "../../rollout/quorum_recheck.ts";
 import { findChangeBlocker, SLOT_STATE } from "../../rollout/slot_state.ts";
@@ -170,6 +174,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
       ...await checkHealth(ports.talos, gate, machine, reader, options),
       riskHold: await findConfigHold(machine, options.inputs, reader),
+      nodeChange: await findNodeChange(machine, options.inputs, reader),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
       imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
       etcdJoinWait: await findEtcdJoinWait(
@@ -243,10 +248,10 @@ async function checkHealth(
     inputs.admission.canaryWait === undefined;
   const willReboot = isApplying && current.spec.preRebootBootId === boot &&
     !current.spec.trial;
-  const quorumRisk = willReboot
-    ? findYield(inputs.disruption, current.spec.disruptionTicket) ??
-      await findQuorumRisk(machine, slotState, { talos, gate, reader, signal })
-    : undefined;
+  const mayYield = isApplying && !current.spec.trial;
+  const quorumRisk = mayYield && findYield(inputs.disruption, current.spec.disruptionTicket) ||
+    willReboot && await findQuorumRisk(machine, slotState, { talos, gate, reader, signal }) ||
+    undefined;
   if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
   // Every call that changes the machine is preceded by a write of its status.
   const change = { ...slotState.slot, change: String(current.metadata.version) };
@@ -260,8 +265,9 @@ function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
 }
 
 /** Whether the server must reboot the machine for a change, because Talos does not. */
-function needsReboot(before: string, after: string, { status, admission }: ApplyFacts): boolean {
-  return admission?.reboots === true ||
+function needsReboot(before: string, after: string, facts: ApplyFacts): boolean {
+  const { status, admission, nodeChange } = facts;
+  return admission?.reboots === true || nodeChange === "identity" ||
     needsRebootByServer(changedSettings(before, after), status?.spec.talosVersion ?? "");
 }
 
@@ -385,6 +391,7 @@ async function apply(
   if (facts.current?.spec.preRebootBootId !== facts.boot) return;
   // After a lost reply the machine has the new configuration already, but its services have the old one.
   const reboots = needsExplicitReboot(facts.status?.spec.talosVersion ?? "") ||
+    isNodeTicket(facts.current.spec.disruptionTicket) ||
     [previous.redactedCurrentMachineConfig, present ?? wanted]
       .some((before) => needsReboot(before, wanted, facts));
   if (reboots) await talos.reboot(target, { signal, isPowerCycle: facts.isPowerCycle === true });

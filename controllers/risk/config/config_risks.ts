@@ -5,6 +5,10 @@
 import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
 import type { Risk } from "../risk.ts";
 import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
+import { findSubnetOverlaps, findUnmatchedSubnets } from "./node_addresses.ts";
+import { findNodeRisks } from "./node_change.ts";
+import type { NodeFacts } from "./node_facts.ts";
+import { duplicateNameRisk } from "./node_name.ts";
 import { findSettingRisks } from "./settings.ts";
 import type { ConfigSummary } from "./summary.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
@@ -30,6 +34,9 @@ export interface ConfigRiskFacts {
   /** What the control planes run; absent until the cluster is bootstrapped. */
   readonly controlPlanes?: readonly ConfigSummary[] | undefined;
   readonly peers?: readonly Peer[];
+  readonly node?: NodeFacts;
+  /** The wanted node name, if another member has or wants it. */
+  readonly takenName?: string | undefined;
   /** The machine has reported an image without a PCR signing key. */
   readonly isUnsigned?: boolean;
 }
@@ -58,7 +65,9 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
     wanted.unusableSecrets.length === 0;
   if (isRevert) return lockouts;
   const { isControlPlane } = wanted;
-  const flannelPort = (isControlPlane ? wanted : controlPlanes?.[0])?.flannelPort;
+  const { node, takenName } = facts;
+  const own = volumes && applied;
+  const deployer = isControlPlane ? wanted : controlPlanes?.[0];
   const running = controlPlanes?.map(({ settings }) => settings);
   const risks = [
     ...lockouts,
@@ -66,13 +75,18 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
       ? findUnsignedTpmRisks(wanted.volumes, applied?.volumes, volumes !== undefined)
       : [],
     ...findValueRisks(facts),
+    ...takenName === undefined ? [] : [duplicateNameRisk(takenName)],
+    ...own && node ? findNodeRisks(wanted, own, node) : [],
+    ...findUnmatchedSubnets(wanted.addressing, own?.addressing, node?.addresses ?? []),
+    ...findSubnetOverlaps(wanted.addressing, applied?.addressing),
     ...applied && running ? findSettingRisks(wanted.settings, applied.settings, running) : [],
     // A new machine must not inherit a lockout from a similar member.
-    ...findServerLockouts(wanted.firewall, volumes && applied?.firewall, isControlPlane),
+    ...findServerLockouts(wanted.firewall, own?.firewall, isControlPlane),
     ...findFirewallRisks(wanted.firewall, applied?.firewall, {
       isControlPlane,
       peers,
-      flannelPort,
+      flannelPort: deployer?.flannelPort,
+      hasOwnCni: deployer !== undefined && deployer.flannelPort === undefined,
     }),
   ];
   return [...new Map(risks.map((risk) => [risk.reason.code + risk.change, risk])).values()];

@@ -2,50 +2,10 @@
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { KMS_ENDPOINT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
-import { applyPatches } from "../../../talos/config/patch/patch.ts";
-import { insertSecrets } from "../../../talos/config/secret_values.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
-import { summarize, summarizeRedacted } from "./summary.ts";
+import { summarizeRedacted } from "./summary.ts";
 import { assumedVolumesOf } from "./volume_record.ts";
-
-const BASE = `version: v1alpha1
-machine: {type: controlplane, token: abcdef.0123456789abcdef}
-cluster: {controlPlane: {endpoint: "https://a.test:6443"}, network: {dnsDomain: cluster.local}}
-`;
-const PEERS = [
-  { isControlPlane: true, addresses: ["10.0.0.2", "192.168.0.2"] },
-  { isControlPlane: false, addresses: ["10.0.1.3"] },
-];
-
-function document(kind: string, fields: string): string {
-  return `{apiVersion: v1alpha1, kind: ${kind}, ${fields}}`;
-}
-
-function configOf(patches: readonly string[], secret?: { value: string; version: number }) {
-  const text = applyPatches(BASE, patches);
-  return summarize(
-    new TextEncoder().encode(secret ? insertSecrets(text, new Map([["s", secret]])) : text),
-  );
-}
-
-/** Describes the risks of a change to a running machine, one per line. */
-function risksOf(
-  before: readonly string[],
-  after: readonly string[],
-  facts: Partial<ConfigRiskFacts> = {},
-): string {
-  const { volumes, redacted } = configOf(before);
-  const applied = summarizeRedacted(redacted);
-  return findConfigRisks({
-    wanted: configOf(after),
-    applied,
-    volumes: { applied: volumes, actual: assumedVolumesOf(volumes, false) },
-    controlPlanes: [applied],
-    peers: PEERS,
-    ...facts,
-  }).map(({ reason, isCertain }) => `${isCertain ? "refused" : "doubtful"}: ${reason.message}`)
-    .join("\n");
-}
+import { configOf, document, risksOf } from "./testing.ts";
 
 const KMS = `{slot: 0, kms: {endpoint: "${KMS_ENDPOINT}"}}`;
 const luks = (...keys: string[]) => `{provider: luks2, keys: [${keys}]}`;
@@ -140,10 +100,9 @@ Deno.test("a firewall must admit the other machines", () => {
   strictEqual(portsOf([], [BLOCK, apis]), "2379 2380 10250 4789");
   strictEqual(portsOf([], all), undefined);
   strictEqual(portsOf(all, all.slice(0, 3)), "4789");
-  strictEqual(
-    portsOf([], [...all.slice(0, 3), "cluster: {network: {cni: {name: none}}}"]),
-    undefined,
-  );
+  const ownCni = [...all.slice(0, 3), "cluster: {network: {cni: {name: none}}}"];
+  strictEqual(portsOf([], ownCni), "8472");
+  strictEqual(portsOf([], [...ownCni, rule("geneve", "udp", "6081")]), undefined);
   strictEqual(portsOf([], [BLOCK], { peers: [] }), undefined);
   strictEqual(portsOf([], [BLOCK, "machine: {network: {kubespan: {enabled: true}}}"]), "51820");
   strictEqual(portsOf([BLOCK], [BLOCK, apis]), undefined);

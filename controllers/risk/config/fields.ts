@@ -57,3 +57,18 @@ export function flannelPortOf(documents: Documents): number | undefined {
     ? 4789
     : undefined;
 }
+
+const NETWORK_DEFAULTS = {
+  podSubnets: "10.244.0.0/16",
+  serviceSubnets: "10.96.0.0/12",
+  dnsDomain: "cluster.local",
+};
+
+/** A setting of the cluster's network, or its default. */
+export function networkOf(documents: Documents, field: keyof typeof NETWORK_DEFAULTS): string[] {
+  const values = textsOf(
+    valueOf(documents, "KubeNetworkConfig", field) ??
+      mainValueOf(documents, `cluster.network.${field}`),
+  );
+  return values.length > 0 ? values : [NETWORK_DEFAULTS[field]];
+}

@@ -15,6 +15,8 @@ import type { Risk } from "../risk.ts";
 import { type Documents, mainValueOf, valueOf } from "./fields.ts";
 
 const APID_PORT = 50000;
+/** The usual UDP ports of VXLAN, Geneve and WireGuard overlays. */
+const OVERLAY_PORTS = [8472, 4789, 6081, 51820, 51871];
 
 interface Rule {
   readonly protocol: string;
@@ -45,12 +47,14 @@ export interface Topology {
   readonly peers: readonly Peer[];
   /** Absent or 0 if the port of the CNI is not known. */
   readonly flannelPort: number | undefined;
+  readonly hasOwnCni: boolean;
 }
 
 interface Need {
   readonly service: string;
   readonly protocol: "tcp" | "udp";
-  readonly port: number;
+  /** Any one of them is enough. */
+  readonly ports: readonly number[];
   readonly from: readonly Peer[];
 }
 
@@ -88,11 +92,12 @@ export function isFiltering({ blocksByDefault, rules }: Firewall): boolean {
   return blocksByDefault || rules.length > 0;
 }
 
-function needsOf(firewall: Firewall, { isControlPlane, peers, flannelPort }: Topology): Need[] {
-  const udp = (service: string, port: number): Need => ({
+function needsOf(firewall: Firewall, topology: Topology): Need[] {
+  const { isControlPlane, peers, flannelPort, hasOwnCni } = topology;
+  const udp = (service: string, ...ports: number[]): Need => ({
     service,
     protocol: "udp",
-    port,
+    ports,
     from: peers,
   });
   // Talos trusts the KubeSpan interface, which carries all other traffic between the machines.
@@ -100,7 +105,7 @@ function needsOf(firewall: Firewall, { isControlPlane, peers, flannelPort }: Top
   const tcp = (service: string, port: number, from: readonly Peer[]): Need => ({
     service,
     protocol: "tcp",
-    port,
+    ports: [port],
     from,
   });
   const controlPlanes = peers.filter((peer) => peer.isControlPlane);
@@ -116,13 +121,14 @@ function needsOf(firewall: Firewall, { isControlPlane, peers, flannelPort }: Top
     tcp("kubelet", 10250, controlPlanes),
     tcp("apid", APID_PORT, controlPlanes),
     ...flannelPort ? [udp("Flannel", flannelPort)] : [],
+    ...hasOwnCni ? [udp("or another overlay port of your CNI", ...OVERLAY_PORTS)] : [],
   ];
 }
 
 /** If the default is to accept, each rule for a port drops every source that it does not list. */
 function admits(
   { blocksByDefault, rules }: Firewall,
-  need: Pick<Need, "protocol" | "port">,
+  need: { readonly protocol: string; readonly port: number },
   address: string,
 ): boolean {
   const relevant = rules.filter(({ protocol, ports }) =>
@@ -139,8 +145,11 @@ function admits(
 function blockedOf(firewall: Firewall, topology: Topology): { port: string; peer: Peer }[] {
   return needsOf(firewall, topology).flatMap((need) =>
     need.from.filter(({ addresses }) =>
-      addresses.length > 0 && !addresses.some((address) => admits(firewall, need, address))
-    ).map((peer) => ({ port: `${need.port}/${need.protocol} (${need.service})`, peer }))
+      addresses.length > 0 &&
+      !addresses.some((address) =>
+        need.ports.some((port) => admits(firewall, { ...need, port }, address))
+      )
+    ).map((peer) => ({ port: `${need.ports[0]}/${need.protocol} (${need.service})`, peer }))
   );
 }
 

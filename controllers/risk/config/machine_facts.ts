@@ -40,6 +40,8 @@ import { findLastChange } from "../../config/apply/last_change.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk.ts";
 import { findConfigRisks } from "./config_risks.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
+import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
+import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
 import { riskOfValue } from "./values.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
@@ -51,10 +53,9 @@ const SOURCES = {
   others: lookup(
     ClusterMachine,
     ClusterMachineConfigStatus,
-    ClusterBootstrapStatus,
-    MachineStatus,
     TalosSecurityState,
   ),
+  node: NODE_SOURCES,
   volumes: one(MachineVolumeStatus),
   acceptance: ACCEPTANCE,
 };
@@ -74,7 +75,8 @@ function isConfigured(status: Status | undefined): status is Status {
 /** The cache by text is too small for a cluster whose machines all differ. */
 const APPLIED = new WeakMap<Status["spec"], ConfigSummary>();
 
-function appliedOf({ spec }: Status): ConfigSummary {
+/** The configuration that a machine has. */
+export function appliedOf({ spec }: Status): ConfigSummary {
   const summary = APPLIED.get(spec) ?? summarizeRedacted(spec.redactedCurrentMachineConfig);
   APPLIED.set(spec, summary);
   return summary;
@@ -178,8 +180,25 @@ export async function readConfigRisks(
     },
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
+    node: await readNodeFacts(machine, reader),
+    takenName: await findTakenName(machine, wanted.naming, reader),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
+}
+
+/** Whether a configuration that a running machine does not have yet would stop its pods. */
+export async function findNodeChange(
+  machine: Labelled,
+  facts: {
+    readonly config: Found<typeof ClusterMachineConfig>;
+    readonly current: Status | undefined;
+  },
+  reader: Reader,
+): Promise<NodeChange | undefined> {
+  const [config, status] = [facts.config?.spec.data, facts.current];
+  if (!config?.length || !isConfigured(status) || isApplied(config, status)) return undefined;
+  const node = await readNodeFacts(machine, reader);
+  return nodeChangeOf(findNodeRisks(summarize(config), appliedOf(status), node));
 }
 
 /** Why a machine must not get its generated configuration; `undefined` if it may. */
@@ -220,7 +239,8 @@ const OF_MEMBERS = {
   configs: unread(many(ClusterMachineConfig, LABEL_CLUSTER)),
   statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
-  others: lookup(ClusterBootstrapStatus, MachineStatus, TalosSecurityState),
+  others: lookup(TalosSecurityState),
+  node: NODE_SOURCES,
 };
 
 /** For a Cluster: the risks of the configurations that its machines have not received yet. */

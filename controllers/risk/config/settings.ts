@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
+import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
 import {
   apiServerFlagOf,
@@ -13,6 +13,7 @@ import {
   flannelPortOf,
   isControlPlane,
   mainValueOf,
+  networkOf,
   textsOf,
   valueOf,
 } from "./fields.ts";
@@ -21,6 +22,8 @@ interface Setting {
   readonly name: string;
   /** What breaks when it changes. */
   readonly loss: string;
+  /** What to do, if a running cluster can make the change. */
+  readonly advice?: string;
   /** Only control planes have the setting. */
   readonly isOfControlPlane?: true;
   read(documents: Documents): readonly string[];
@@ -32,14 +35,6 @@ interface Setting {
 
 /** The values of the settings that a configuration has, by name. */
 export type Settings = ReadonlyMap<string, readonly string[]>;
-
-function networkOf(documents: Documents, field: string, fallback: string): string[] {
-  const values = textsOf(
-    valueOf(documents, "KubeNetworkConfig", field) ??
-      mainValueOf(documents, `cluster.network.${field}`),
-  );
-  return values.length > 0 ? values : [fallback];
-}
 
 function keepsSubnets(before: readonly string[], after: readonly string[]): boolean {
   return before.every((subnet) =>
@@ -94,7 +89,7 @@ const SETTINGS: readonly Setting[] = [{
     const flag = apiServerFlagOf(documents, "service-cluster-ip-range");
     return flag.length > 0
       ? flag.flatMap((text) => text.split(","))
-      : networkOf(documents, "serviceSubnets", "10.96.0.0/12");
+      : networkOf(documents, "serviceSubnets");
   },
   // The addresses of the API and of DNS are counted from the start of the first subnet.
   allows: (before, after) =>
@@ -103,12 +98,12 @@ const SETTINGS: readonly Setting[] = [{
   name: "the pod subnet",
   loss:
     "existing nodes keep their pod ranges, which the controller manager and the CNI then reject",
-  read: (documents) => networkOf(documents, "podSubnets", "10.244.0.0/16"),
+  read: (documents) => networkOf(documents, "podSubnets"),
   allows: keepsSubnets,
 }, {
   name: "the DNS domain",
   loss: "CoreDNS and running pods keep the old domain, so new pods cannot resolve Services",
-  read: (documents) => networkOf(documents, "dnsDomain", "cluster.local"),
+  read: (documents) => networkOf(documents, "dnsDomain"),
 }, {
   name: "the CNI",
   loss: "Talos deploys Flannel next to the running CNI, and new pods may get no network",
@@ -116,6 +111,27 @@ const SETTINGS: readonly Setting[] = [{
   read: (documents) => [flannelPortOf(documents) === undefined ? "your own" : "Flannel"],
   // Talos deletes no manifests, so Flannel keeps running until an operator replaces it.
   allows: (_before, [after]) => after !== "Flannel",
+}, {
+  name: "KubePrism",
+  loss: "kube-proxy and the CNI keep calling the old port, and lose the Kubernetes API",
+  advice: "keep the port, or point kube-proxy and the CNI at another endpoint first",
+  read(documents) {
+    const old = mainValueOf(documents, "machine.features.kubePrism");
+    const port = valueOf(documents, "KubePrismConfig", "port") ??
+      (pick(old, "enabled") === true ? pick(old, "port") || 7445 : undefined);
+    return [port === undefined ? "off" : `port ${port}`];
+  },
+  allows: ([before]) => before === "off",
+}, {
+  name: "forwardKubeDNSToHost",
+  loss: "running CoreDNS pods keep asking the host, so pods resolve no outside name",
+  advice: "keep the setting, or restart CoreDNS as soon as its nodes have the change",
+  read(documents) {
+    const dns = valueOf(documents, "ResolverConfig", "hostDNS") ??
+      mainValueOf(documents, "machine.features.hostDNS");
+    return [pick(dns, "enabled") && pick(dns, "forwardKubeDNSToHost") ? "on" : "off"];
+  },
+  allows: ([before]) => before === "off",
 }, {
   name: "the service account issuer",
   loss: "the API rejects the tokens of running pods until they are renewed",
@@ -161,14 +177,15 @@ export function findSettingRisks(
   applied: Settings,
   running: readonly Settings[],
 ): Risk[] {
-  return SETTINGS.flatMap(({ name, loss, allows, isCertain }) => {
+  return SETTINGS.flatMap(({ name, loss, advice, allows, isCertain }) => {
     const [before, after] = [applied.get(name), wanted.get(name)];
     if (before === undefined || after === undefined || allows?.(before, after)) return [];
     const [from, to] = [before, after].map((values) => values.join(", ") || "its default");
     if (from === to || running.some((each) => each.get(name)?.join() === after.join())) return [];
     return {
       reason: RiskReason.ImmutableSettingChanged(`${name} changes from ${from} to ${to}: ${loss}`),
-      advice: "keep the previous value and the patch that sets it, or create a new cluster",
+      advice: advice ??
+        "keep the previous value and the patch that sets it, or create a new cluster",
       isCertain: isCertain?.(before, after) ?? false,
       change: JSON.stringify([name, from, to]),
     };

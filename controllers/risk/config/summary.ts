@@ -3,10 +3,13 @@
 /** Reduces a configuration to the few facts that the risk checks compare. @module */
 
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/apply/config_text.ts";
 import { flannelPortOf, isControlPlane } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
+import { type Addressing, addressingOf } from "./node_addresses.ts";
+import { type Naming, namingOf } from "./node_name.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { findUnusableValues, type UnusableValue } from "./values.ts";
 import { type ConfiguredVolumes, volumesOf } from "./volumes.ts";
@@ -18,6 +21,9 @@ export interface ConfigSummary {
   readonly volumes: ConfiguredVolumes;
   readonly settings: Settings;
   readonly firewall: Firewall;
+  readonly naming: Naming;
+  readonly addressing: Addressing;
+  readonly node: NodeMetadata;
   readonly flannelPort: number | undefined;
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
@@ -40,6 +46,9 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     volumes: volumesOf(documents),
     settings: settingsOf(documents),
     firewall: firewallOf(documents),
+    naming: namingOf(documents),
+    addressing: addressingOf(documents),
+    node: nodeMetadataOf(documents),
     flannelPort: flannelPortOf(documents),
     unusable: findUnusableValues(documents),
     unusableSecrets: [],

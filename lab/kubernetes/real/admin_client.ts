@@ -22,6 +22,8 @@ export interface AdminClient extends Disposable {
   list(path: string): Promise<readonly Tree[]>;
   /** Creates or updates an object with server-side apply. */
   apply(path: string, object: Tree): Promise<void>;
+  /** Sends a JSON merge patch. A conflict is no error: the caller reads the object again. */
+  merge(path: string, patch: Tree): Promise<void>;
   /** Deletes the object with this UID, without a grace period. */
   remove(path: string, uid: string): Promise<void>;
 }
@@ -56,6 +58,12 @@ export function openAdminClient(
     list: async (path) => asTrees((await send("GET", path)).items),
     apply: async (path, object) =>
       void await send("PATCH", `${path}?fieldManager=kubelet&force=true`, object),
+    merge: async (path, patch) => {
+      const headers = { "content-type": "application/merge-patch+json" };
+      const body = JSON.stringify(patch);
+      const reply = await caller.call(target, { method: "PATCH", target: path, headers, body });
+      if (reply.status !== 409) assertSuccess(`PATCH ${path}`, target, reply);
+    },
     remove: async (path, uid) =>
       void await send("DELETE", path, { gracePeriodSeconds: 0, preconditions: { uid } }),
     [Symbol.dispose]: () => caller.close(),

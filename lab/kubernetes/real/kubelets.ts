@@ -18,6 +18,7 @@ import { renderLease, renderNode, renderStaticPods, timestamp } from "../node_ob
 import type { NodeRecord, NodeTable } from "../node_table.ts";
 import type { AdminClient } from "./admin_client.ts";
 import { type Containers, containersOf } from "./container.ts";
+import { applyToRealNode } from "./node_apply.ts";
 
 /** The dependencies of the emulated kubelets. */
 export interface Kubelets {
@@ -59,7 +60,9 @@ export async function runKubelets(kubelets: Kubelets, signal: AbortSignal): Prom
 async function syncNodes(kubelets: Kubelets, reportedMs: Map<string, number>): Promise<void> {
   const { client, nodes } = kubelets;
   const stored = new Map(
-    (await client.list("/api/v1/nodes")).map(readNode).map((node) => [node.name, node]),
+    (await client.list("/api/v1/nodes")).map((object) => ({ ...readNode(object), object })).map((
+      node,
+    ) => [node.name, node]),
   );
   for (const node of nodes.list()) {
     const { name } = node.spec;
@@ -76,6 +79,8 @@ async function syncNodes(kubelets: Kubelets, reportedMs: Map<string, number>): P
     const isKnown = REPORTED.has(node.spec) && seen?.isReady === node.isReady;
     if (node.silentSinceMs !== undefined) continue;
     await client.apply(`${LEASES}/${name}`, renderLease(node, Date.now(), SYNC_EVERY_MS));
+    const { labels, taints = [], isControlPlane } = node.spec;
+    if (seen) await applyToRealNode(client, seen.object, { labels, taints }, isControlPlane);
     if (!isDue && isKnown) continue;
     await reportNode(kubelets, node);
     REPORTED.add(node.spec);
@@ -85,7 +90,11 @@ async function syncNodes(kubelets: Kubelets, reportedMs: Map<string, number>): P
 
 /** Control planes get no taint, so that pods run in a cluster of one machine. */
 async function reportNode({ client, port }: Kubelets, node: NodeRecord): Promise<void> {
-  const { kind, apiVersion, metadata: { name, labels }, status } = renderNode(node, Date.now());
+  const ofKubelet = { ...node, metadata: { labels: {}, taints: [] } };
+  const { kind, apiVersion, metadata: { name, labels }, status } = renderNode(
+    ofKubelet,
+    Date.now(),
+  );
   await client.apply(`/api/v1/nodes/${name}`, { kind, apiVersion, metadata: { name, labels } });
   await client.apply(`/api/v1/nodes/${name}/status`, {
     kind,

@@ -14,6 +14,7 @@
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import { redactedText } from "../../../controllers/config/apply/config_text.ts";
+import { findNodeChange } from "../../../controllers/risk/config/machine_facts.ts";
 import { TARGET } from "../../../controllers/talos/target.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
@@ -88,6 +89,14 @@ export async function dryRun(
     // secrets.
     const reboots =
       await talos.tryConfiguration(target, made.data, { timeoutMs: TIMEOUT_MS }) === "reboots";
+    const config = peekResource(after, ClusterMachineConfig, id);
+    const current = peekResource(before, ClusterMachineConfigStatus, id);
+    if (await findNodeChange(member, { config, current }, readerOf(before)) === "identity") {
+      return {
+        reboot: Reboot.YES,
+        details: `The host name or node IP changes, so the server would drain and reboot ${name}.`,
+      };
+    }
     if (!reboots && isRebootedByServer(before, id, made.data)) {
       return {
         reboot: Reboot.YES,

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// Changes the labels, taints and name of a running worker through the plain state API.
+
+import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from "node:assert/strict";
+import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import type { NodeRecord } from "../../lab/kubernetes/node_table.ts";
+import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
+import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
+import { type Site, startPipeline } from "./site.ts";
+
+const labels = { [LABEL_CLUSTER]: CLUSTER };
+const ROLE = "node-role.kubernetes.io/db";
+const RENAME = '{apiVersion: v1alpha1, kind: HostnameConfig, auto: "off", hostname: db-1}';
+
+function clusterOf({ world }: Site) {
+  const [cluster] = world.clusters().values();
+  ok(cluster);
+  return cluster;
+}
+
+function nodeOf(site: Site): NodeRecord | undefined {
+  return clusterOf(site).nodes.find(site.worker.view().hostname);
+}
+
+function patchWorker({ admin, worker }: Site, data: string): Promise<unknown> {
+  const own = { ...labels, [LABEL_CLUSTER_MACHINE]: worker.uuid };
+  return putResource(admin.state, ConfigPatch, { id: "node", labels: own, spec: { data } });
+}
+
+async function untilRisk({ server: { state }, until }: Site, code: string) {
+  const find = () =>
+    peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks.find((risk) => risk.code === code);
+  await until(code, find);
+  const risk = find();
+  ok(risk);
+  return risk;
+}
+
+/** Accepts the risk, and shows that the worker does not get the text while its drain is blocked. */
+async function acceptAndDrain(site: Site, code: string, text: RegExp): Promise<void> {
+  const { server: { state }, worker, until } = site;
+  const workload = { namespace: "shop", name: code.toLowerCase(), replicas: 1, minAvailable: 1 };
+  clusterOf(site).pods.deploy(workload);
+  const { id } = await untilRisk(site, code);
+  await putResource(site.admin.state, RiskAcknowledgement, { id, labels, spec: {} });
+  const disruption = () => peekResource(state, MachineDisruption, worker.uuid)?.spec;
+  await until("the drain is blocked", () => disruption()?.blocker.includes(workload.name));
+  doesNotMatch(worker.config ?? "", text);
+  workload.minAvailable = 0;
+  await until("the change is complete", () => text.test(worker.config ?? "") && !disruption());
+  equal(nodeOf(site)?.unschedulable, false);
+}
+
+async function taintWorker(site: Site): Promise<void> {
+  const { bootId } = nodeOf(site)?.spec ?? {};
+  await patchWorker(
+    site,
+    `machine: {nodeLabels: {${ROLE}: "", rack: a}, nodeTaints: {only: "db:NoExecute"}}`,
+  );
+  await acceptAndDrain(site, "TaintEvictsPods", /NoExecute/);
+  await site.until("Talos has set its own label", () => nodeOf(site)?.metadata.labels.rack);
+  equal(nodeOf(site)?.metadata.labels[ROLE], "");
+  deepEqual(nodeOf(site)?.metadata.taints, [{ key: "only", value: "db", effect: "NoExecute" }]);
+  equal(nodeOf(site)?.spec.bootId, bootId);
+  await removeResource(site.admin.state, ConfigPatch, "node");
+  await site.until(
+    "the server owns nothing",
+    () => listResources(site.server.state, NodeMetadataStatus).length === 0,
+  );
+  deepEqual([nodeOf(site)?.metadata.labels, nodeOf(site)?.metadata.taints], [{}, []]);
+}
+
+async function refuseForAll(site: Site): Promise<void> {
+  const patches = {
+    HostnameNotUnique: RENAME,
+    NoMatchingAddress: "machine: {kubelet: {nodeIP: {validSubnets: [10.50.0.0/24]}}}",
+  };
+  for (const [code, data] of Object.entries(patches)) {
+    const { errors } = await site.ctl(`patch create all -c ${CLUSTER} -f - --yes`, data);
+    match(errors, new RegExp(code));
+    await putResource(site.admin.state, ConfigPatch, { id: "all", labels, spec: { data } });
+    equal((await untilRisk(site, code)).verdict, RiskVerdict.REFUSED);
+    doesNotMatch(`${site.plane.config}${site.worker.config}`, /db-1\n|10\.50\./);
+    await removeResource(site.admin.state, ConfigPatch, "all");
+    await site.until(
+      "no risk",
+      () => peekResource(site.server.state, ClusterRiskStatus, CLUSTER)?.spec.risks.length === 0,
+    );
+  }
+}
+
+async function renameWorker(site: Site): Promise<void> {
+  const { bootId } = nodeOf(site)?.spec ?? {};
+  await patchWorker(site, RENAME);
+  await acceptAndDrain(site, "NodeIdentityChanged", /hostname: db-1/);
+  equal(nodeOf(site)?.spec.name, "db-1");
+  notEqual(nodeOf(site)?.spec.bootId, bootId);
+}
+
+Deno.test("changes of a worker's Node", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startPipeline(cleanup, { risks: { requireAcknowledgement: true } });
+  await createCluster(site.admin.state, [site.plane.uuid], [site.worker.uuid]);
+  await putResource(site.server.state, ClusterMaintenance, {
+    id: CLUSTER,
+    spec: { controlPlaneWatch: "0s" },
+  });
+  const steps = {
+    "the server sets a role and a taint after a drain, and removes them": taintWorker,
+    "one host name for all machines, and a foreign subnet, are refused": refuseForAll,
+    "a renamed worker is drained and rebooted": renameWorker,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    await site.settle();
+    if (!await t.step(name, () => step(site))) return;
+  }
+});
