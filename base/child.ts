@@ -61,6 +61,8 @@ export interface ChildOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** The user and working directory, for a program that refuses to run as root. */
   readonly user?: Pick<Deno.CommandOptions, "uid" | "gid" | "cwd">;
+  /** A command that runs the wrapper shell, such as `nsenter` with its options. */
+  readonly through?: readonly string[];
 }
 
 /** Starts a program. */
@@ -93,11 +95,12 @@ function spawn(
   binary: string,
   args: readonly string[],
   signal: string,
-  { user, env }: ChildOptions,
+  { user, env, through = [] }: ChildOptions,
 ): Deno.ChildProcess {
-  const command = new Deno.Command("sh", {
+  const [program, ...leading] = [...through, "sh"];
+  const command = new Deno.Command(program, {
     ...user,
-    args: ["-c", SHELL, "sh", signal, binary, ...args],
+    args: [...leading, "-c", SHELL, "sh", signal, binary, ...args],
     // The server's environment contains the state key, and its ETCD_* variables may be for another
     // etcd.
     clearEnv: true,

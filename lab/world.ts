@@ -19,11 +19,14 @@ import type { EncodedSpec } from "./resources/resource_store.ts";
 import { PodTable } from "./kubernetes/pod_table.ts";
 import { createRealCluster, type RealCluster } from "./kubernetes/real/cluster.ts";
 import type { RealKubernetes } from "./kubernetes/real/programs.ts";
+import type { Site } from "./node/site.ts";
 import { createSignal, type Signal } from "./signal.ts";
 import { EtcdContent } from "./etcd/content.ts";
 
 /** The Kubernetes CAs of an API server, PEM. */
 export interface ApiServerTrust {
+  /** Its address and port. */
+  readonly endpoint: string;
   /** Signs its serving certificate, and new kubelet certificates. */
   readonly issuingCa: string;
   /** Client certificates must be signed by one of these. */
@@ -79,6 +82,8 @@ export interface ClusterWorld {
 
 /** All clusters of a fleet. */
 export interface World {
+  /** The site of real nodes, if machines run them. */
+  readonly site: Site | undefined;
   /** Faults by a substring of a Kubernetes image name: the image is missing or does not start. */
   readonly faultyImages: Map<string, "missing" | "crashes">;
   /** Returns the cluster with an ID, and creates it on first use. */
@@ -97,6 +102,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
   const clusters = new Map<string, ClusterWorld>();
   let certificate: Promise<CertificateAndKey> | undefined;
   return {
+    site: kubernetes?.site,
     faultyImages: new Map(),
     clusters: () => clusters,
     maintenanceCertificate: () => certificate ??= selfSigned(nowMs()),

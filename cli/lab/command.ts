@@ -52,6 +52,10 @@ export function labCommand(): Command {
       "emulate the Kubernetes API, even if real Kubernetes binaries such as kube-apiserver are on PATH",
     )
     .option(
+      "--real-nodes",
+      "run a real kubelet, containerd and pod network on each machine, in namespaces; needs root",
+    )
+    .option(
       "--tls",
       "serve the API with TLS, which talosctl needs, but without accounts (no authentication)",
     )

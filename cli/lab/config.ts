@@ -35,7 +35,8 @@ const KEY_VARIABLE = "BATUTA_LAB_STATE_KEY";
 export const TALOS_VERSIONS = ["1.12.11", "1.13.9", "1.14.0", "1.14.1"] as const;
 /** The versions of `--distribution alt`, each with the Talos version inside. */
 export const ALT_VERSIONS = { "11.0": "1.12.10", "11.1": "1.13.9" } as const;
-const KUBERNETES_VERSIONS = ["1.34.1", "1.35.0"];
+/** The first one is that of the example cluster. */
+export const KUBERNETES_VERSIONS = ["1.34.1", "1.35.0"] as const;
 
 /** The path of the zstd dictionary of a server that is installed on this host. */
 const INSTALLED_DICTIONARY = "/var/lib/batuta/config.1.zdict";
@@ -66,6 +67,7 @@ export async function prepareLab(
     readonly browserOrigin?: readonly string[];
     readonly logLevel: string;
   },
+  kubernetes: readonly string[] = KUBERNETES_VERSIONS,
 ): Promise<LabSetup> {
   const isThrowAway = state === "memory" || state === "sqlite";
   const directory = isThrowAway ? await Deno.makeTempDir({ prefix: "batuta-lab-" }) : state;
@@ -116,7 +118,7 @@ export async function prepareLab(
       dictionaryPath: (isThrowAway ? await findDictionary() : undefined) ??
         join(directory, "config.1.zdict"),
     },
-    ...distributionSettings(distribution),
+    ...distributionSettings(distribution, kubernetes),
     log: { level: logLevel },
   });
   // `batuta key admin` needs this file if the Admin of a persistent lab is locked out.
@@ -124,8 +126,10 @@ export async function prepareLab(
   return { directory, isThrowAway, document, factoryPort: factory };
 }
 
-function distributionSettings(distribution: DistributionId | undefined): object {
-  const kubernetes = KUBERNETES_VERSIONS;
+function distributionSettings(
+  distribution: DistributionId | undefined,
+  kubernetes: readonly string[],
+): object {
   if (distribution !== "alt") {
     return { talosVersions: TALOS_VERSIONS.map((version) => ({ version, kubernetes })) };
   }

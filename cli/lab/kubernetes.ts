@@ -11,10 +11,14 @@ export type KubernetesPrograms = NonNullable<Awaited<ReturnType<typeof chooseKub
 /**
  * Finds the real Kubernetes binaries. If none are used, revokes the permission to run programs.
  * With `--once` the lab exits as soon as its cluster is running, so it uses the binaries only if
- * `--kubernetes` is given.
+ * `--kubernetes` or `--real-nodes` is given.
  */
 export async function chooseKubernetes(
-  { kubernetes, once }: { readonly kubernetes?: string | false; readonly once?: true },
+  { kubernetes, once, realNodes }: {
+    readonly realNodes?: true;
+    readonly kubernetes?: string | false;
+    readonly once?: true;
+  },
 ) {
   const { findKubernetesPrograms } = await import("../../lab/kubernetes/real/programs.ts");
   const mayRun = Deno.permissions.querySync({ name: "run" }).state === "granted";
@@ -25,7 +29,16 @@ export async function chooseKubernetes(
       "Cannot run Kubernetes: give Deno --allow-run, so that the lab can start the real Kubernetes binaries",
     );
   }
-  const found = mayRun && kubernetes !== false && !once ? findKubernetesPrograms() : undefined;
+  const found = mayRun && kubernetes !== false && (!once || realNodes)
+    ? findKubernetesPrograms()
+    : undefined;
+  if (found === undefined && realNodes) {
+    throw new CodedError(
+      "failedPrecondition",
+      "Cannot run real nodes without a real control plane: put etcd, kube-apiserver, " +
+        "kube-controller-manager and kube-scheduler on PATH, and leave out --no-kubernetes",
+    );
+  }
   if (found === undefined) keepPermissions(permissionsOf(["lab"]).filter((name) => name !== "run"));
   return found;
 }

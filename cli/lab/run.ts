@@ -10,6 +10,7 @@ import { createLogger, type Logger } from "../../base/log.ts";
 import { shellWord } from "../../base/shell.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
+import type { RealKubernetes } from "../../lab/kubernetes/real/programs.ts";
 import type { DistributionId } from "../../lang/distribution.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import type { UiSource } from "../../server/ui/files.ts";
@@ -18,8 +19,14 @@ import { connectTo } from "../ctl/connect.ts";
 import { isPacked } from "../packed.ts";
 import { describeLogin, describeUi } from "../welcome.ts";
 import { readDocuments } from "../../resources/text/document.ts";
-import { DEFAULT_API_BIND, type LabSetup, prepareLab, TALOS_VERSIONS } from "./config.ts";
-import { chooseKubernetes, type KubernetesPrograms } from "./kubernetes.ts";
+import {
+  DEFAULT_API_BIND,
+  KUBERNETES_VERSIONS,
+  type LabSetup,
+  prepareLab,
+  TALOS_VERSIONS,
+} from "./config.ts";
+import { chooseKubernetes } from "./kubernetes.ts";
 import { persistDisks, readSavedDisks } from "./saved_disks.ts";
 import { createScreen, type Screen, standardOutput } from "./screen.ts";
 import {
@@ -58,6 +65,7 @@ export interface LabOptions {
   readonly state: string;
   /** The directory of the real Kubernetes binaries; false for `--no-kubernetes`. */
   readonly kubernetes?: string | false;
+  readonly realNodes?: true;
   readonly standalone?: true;
   readonly auth?: true;
   readonly tls?: true;
@@ -88,13 +96,15 @@ export async function runLab(options: LabOptions): Promise<number> {
   // Open the UI source first: a lab without real Kubernetes revokes the permission to run programs.
   const ui = (await import("../../server/ui/builder.ts")).openUiSource();
   const programs = await chooseKubernetes(options);
-  const place = await prepareLab(options);
   await using cleanup = new AsyncDisposableStack();
+  const site = options.realNodes &&
+    await (await import("../../lab/node/site.ts")).startSite(cleanup);
+  const place = await prepareLab(options, site?.versions);
   const forget = (): void => {
     if (place.isThrowAway) removeDirectory(place.directory);
   };
   cleanup.defer(forget);
-  const lab = await startLab(options, place, programs, ui, log, cleanup);
+  const lab = await startLab(options, place, programs && { programs, site }, ui, log, cleanup);
   screen.print(`server of the lab: ${lab.endpoint}, ${options.machines} emulated machines`);
   screen.print(describeUi(lab));
   if (programs !== undefined) {
@@ -102,6 +112,7 @@ export async function runLab(options: LabOptions): Promise<number> {
       `the control planes run the real Kubernetes API server ${programs["kube-apiserver"]}`,
     );
   }
+  if (site) screen.print(`logs of the real nodes: ${site.directory}`);
   if (options.auth) screen.print(lab.loginInstructions);
   else if (options.tls) {
     screen.print(`pass this option to every ctl command: --ca ${shellWord(lab.caFile ?? "")}`);
@@ -119,6 +130,7 @@ export async function runLab(options: LabOptions): Promise<number> {
   // Do not wait for connections that are still draining after the shutdown timeout.
   const timer = setTimeout(() => {
     forget();
+    if (site) removeDirectory(site.directory);
     Deno.exit(outcome);
   }, STOP_WITHIN_MS);
   await cleanup.disposeAsync();
@@ -140,7 +152,7 @@ function removeDirectory(path: string): void {
 async function startLab(
   options: LabOptions,
   place: LabSetup,
-  programs: KubernetesPrograms | undefined,
+  real: Omit<RealKubernetes, "directory"> | undefined,
   ui: UiSource,
   log: Logger,
   cleanup: AsyncDisposableStack,
@@ -184,7 +196,7 @@ async function startLab(
     pace: paceAt(options.speed),
     kernelArgs: await kernelArgs(state),
     bindAddress: "127.0.0.1",
-    kubernetes: programs && { programs, directory: join(place.directory, "kubernetes") },
+    kubernetes: real && { ...real, directory: join(place.directory, "kubernetes") },
     ...(memory === undefined ? {} : { memory }),
   }, { log });
   cleanup.defer(() => fleet.close());
@@ -193,7 +205,10 @@ async function startLab(
     cleanup.defer(() => kept.stop());
   }
   if (options.cluster) {
-    const text = example.replace(TALOS_VERSIONS[0], options.talos);
+    const text = example.replace(TALOS_VERSIONS[0], options.talos).replace(
+      KUBERNETES_VERSIONS[0],
+      (version: string) => real?.site?.versions[0] ?? version,
+    );
     for (const draft of readDocuments(text, "docs/examples/cluster.yaml")) {
       await applyDraft(state, draft);
     }

@@ -18,6 +18,7 @@ import { snapshotHandlers } from "./snapshot_calls.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
 import { pullInstaller, readInstallerImage } from "../images/installer_image.ts";
 import { deadRegistryError, pullImage } from "../images/pull.ts";
+import { findImage } from "../node/images.ts";
 import { digestOf, podImagesOf } from "../images/workload_images.ts";
 import { faultOfImage } from "../kubernetes/components.ts";
 import { logHandlers } from "./log_calls.ts";
@@ -165,7 +166,9 @@ function imageHandlers(boot: Boot): MachineHandlers {
     imageList: async function* ({ namespace }) {
       const names = namespace === ContainerdNamespace.NS_CRI ? podImagesOf(boot) : boot.images;
       for (const name of names) {
-        yield await Promise.resolve({ name, digest: digestOf(name), size: 1_000_000n });
+        const { site } = boot.core.world;
+        const digest = (site && findImage(site.images, name)?.digest) ?? digestOf(name);
+        yield await Promise.resolve({ name, digest, size: 1_000_000n });
       }
     },
     imagePull: async ({ reference }) => {

@@ -39,6 +39,7 @@ import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { runDiscovery } from "../network/discovery.ts";
 import { publishHostname, publishNetwork } from "../network/network.ts";
 import { afterTimeSync, synchronizeTime } from "../network/time.ts";
+import { runRealNode } from "../node/node.ts";
 import { requiredServices, setService, setStage } from "./status.ts";
 import { isRecentTalos } from "../versions.ts";
 import { provisionVolumes, publishSystemDisk } from "../resources/volumes.ts";
@@ -200,8 +201,12 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
   }
   spawn("exposer", () => runExposer(boot, cluster));
   spawn("kubernetes specs", () => renderSpecs(boot, cluster));
-  spawn("kubelet", () => afterTimeSync(boot, "kubelet", () => runKubelet(boot)));
-  spawn("node reports", () => reportNode(boot, cluster));
+  const real = cluster.real?.nodes;
+  if (real !== undefined) spawn("real node", () => runRealNode(boot, cluster, real));
+  else {
+    spawn("kubelet", () => afterTimeSync(boot, "kubelet", () => runKubelet(boot)));
+    spawn("node reports", () => reportNode(boot, cluster));
+  }
   spawn("node status", () => watchNode(boot, cluster));
   const isUp = (): boolean =>
     requiredServices(boot).every((id) =>

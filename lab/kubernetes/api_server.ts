@@ -40,6 +40,7 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
       authority: authorityOf(boot),
       trusted,
       certificate: await apiServerCertificate(boot),
+      serviceAccountKey: boot.config?.facts.serviceAccountKey,
       log: core.log,
       signal,
     });
@@ -68,7 +69,8 @@ async function serveCluster(
   const { uuid } = core.hardware;
   const wait = (condition: () => boolean): Promise<void> =>
     untilAny([core.changed, cluster.changed], condition, signal);
-  const trust = { issuingCa: authorityOf(boot).crt, acceptedCas: trustOf(boot) };
+  const endpoint = `${core.hardware.address}:${boot.config?.facts.apiServerPort ?? 6443}`;
+  const trust = { endpoint, issuingCa: authorityOf(boot).crt, acceptedCas: trustOf(boot) };
   await using _own = await listen(boot, cluster, serveReal, network);
   cluster.apiServers.set(uuid, trust);
   cluster.changed.fire();

@@ -10,6 +10,7 @@ import { ManifestSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { type Component, settingsOf } from "../../talos/config/kubernetes_components.ts";
 import type { Boot } from "../boot/boot.ts";
 import { assumePulled, pullMissing } from "../images/workload_images.ts";
+import { bootstrapObjects } from "../node/manifests.ts";
 import type { ClusterWorld } from "../world.ts";
 import { flagError, type Program } from "./flags.ts";
 
@@ -75,7 +76,7 @@ export function publishManifests(boot: Boot, cluster: ClusterWorld): void {
       spec: { serviceAccountName: name, containers: [{ name, image }] },
     },
   };
-  const own = [
+  const own = cluster.real?.nodes ? bootstrapObjects(boot.config?.documents ?? []) : [
     { apiVersion: "v1", kind: "ServiceAccount", metadata },
     ...(isDisabled ? [] : [{ apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec }]),
   ];

@@ -12,8 +12,11 @@ import type { KubeletSpec } from "./runtime.ts";
 
 const ID = "kubelet";
 
-/** Runs the service until the machine loses power. */
-export async function runKubelet(boot: Boot): Promise<void> {
+/** Runs the kubelet's process until `mustStop`. */
+type KubeletProcess = (spec: KubeletSpec, mustStop: () => boolean) => Promise<void>;
+
+/** Runs the service until the machine loses power. Without `real`, the process is emulated. */
+export async function runKubelet(boot: Boot, real?: KubeletProcess): Promise<void> {
   const { core, kubernetes, signal } = boot;
   const hasFailed = (): boolean => boot.services.get(ID)?.state === "Failed";
   for (;;) {
@@ -24,7 +27,7 @@ export async function runKubelet(boot: Boot): Promise<void> {
     const mustRestart = () =>
       kubernetes.kubeletSpec !== spec || kubernetes.isKubeletRestartRequested;
     try {
-      await runProcess(boot, spec, () => mustRestart() || hasFailed());
+      await runProcess(boot, spec, () => mustRestart() || hasFailed(), real);
     } finally {
       kubernetes.kubelet = undefined;
       core.changed.fire();
@@ -39,7 +42,12 @@ export async function runKubelet(boot: Boot): Promise<void> {
   }
 }
 
-async function runProcess(boot: Boot, spec: KubeletSpec, mustStop: () => boolean): Promise<void> {
+async function runProcess(
+  boot: Boot,
+  spec: KubeletSpec,
+  mustStop: () => boolean,
+  real?: KubeletProcess,
+): Promise<void> {
   const { core, signal } = boot;
   // Talos keeps the client certificate for as long as any accepted CA has signed it.
   if (!spec.acceptedCas.includes(core.disk.kubeletCa ?? "")) delete core.disk.kubeletCa;
@@ -47,6 +55,7 @@ async function runProcess(boot: Boot, spec: KubeletSpec, mustStop: () => boolean
   while (await isImageMissing(boot, spec.image)) {
     if (await waitUpTo(boot, scaled(boot, REAL_MS.firstBackOff), mustStop)) return;
   }
+  if (real !== undefined) return await real(spec, mustStop);
   const error = startErrorOf(boot, ID, spec);
   if (error !== undefined) return await crashLoop(boot, ID, error, mustStop);
   boot.kubernetes.kubelet = { spec, startedMs: core.clock.nowMs() };

@@ -13,6 +13,8 @@ import { limitConcurrency } from "../../../base/concurrency_limit.ts";
 import { pipeBoth } from "../../../rpc/stream/pipe.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 import { dialTcp } from "../../../rpc/stream/tcp.ts";
+import type { Site } from "../../node/site.ts";
+import type { AdminClient } from "./admin_client.ts";
 import type { NodeTable } from "../node_table.ts";
 import type { ControlPlane, ControlPlaneMachine } from "./control_plane.ts";
 import type { RealKubernetes } from "./programs.ts";
@@ -24,8 +26,19 @@ interface Membership extends AsyncDisposable {
   serve(stream: ByteStream): Promise<void>;
 }
 
+/** What real nodes need of their cluster. */
+export interface RealNodes {
+  readonly site: Site;
+  /** The common start of the paths of the Unix sockets to and from the API server. */
+  readonly sockets: string;
+  /** Absent while the control plane does not run. */
+  client(): AdminClient | undefined;
+}
+
 /** A real control plane whose processes start on demand. */
 export interface RealCluster {
+  /** Absent if the kubelets are emulated. */
+  readonly nodes: RealNodes | undefined;
   /** Starts the processes if needed, and resolves when the API is ready. */
   join(machine: ControlPlaneMachine): Promise<Membership>;
   /** Deletes all objects once the processes have stopped. */
@@ -59,7 +72,11 @@ export function createRealCluster(
     if (isWiped) await rm(directory, { recursive: true, force: true });
     isWiped = false;
   };
+  const { site } = kubernetes;
+  const realNodes = site &&
+    { site, sockets: join(site.directory, crypto.randomUUID()), client: () => running?.client };
   return {
+    nodes: realNodes,
     join: (machine) =>
       inTurn(async () => {
         const { startControlPlane } = await import("./control_plane.ts");
@@ -70,6 +87,7 @@ export function createRealCluster(
           { ...kubernetes, directory },
           machine,
           nodes,
+          realNodes?.sockets,
         );
         members++;
         return {

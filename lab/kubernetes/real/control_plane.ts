@@ -2,7 +2,7 @@
 
 /**
  * Runs real etcd, kube-apiserver, kube-controller-manager and kube-scheduler processes on loopback,
- * together with emulated kubelets.
+ * for emulated kubelets or real nodes.
  *
  * @module
  */
@@ -16,8 +16,9 @@ import { startEtcd } from "../../../cosi/store/etcd/child.ts";
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { writeKubeconfig } from "../../../talos/config/secrets/kubeconfig.ts";
 import type { CertificateAndKey } from "../../../talos/config/secrets/pki.ts";
+import { flagsForNodes, relayToApiServer } from "../../node/control_plane.ts";
 import type { NodeTable } from "../node_table.ts";
-import { openAdminClient } from "./admin_client.ts";
+import { type AdminClient, openAdminClient } from "./admin_client.ts";
 import type { Containers } from "./container.ts";
 import { serveKubeletApi } from "./kubelet_api.ts";
 import { runKubelets } from "./kubelets.ts";
@@ -31,6 +32,8 @@ export interface ControlPlaneMachine {
   readonly trusted: string;
   /** The API server's serving certificate. */
   readonly certificate: CertificateAndKey;
+  /** Signs service account tokens, PEM. They stay valid when the processes restart. */
+  readonly serviceAccountKey?: string | undefined;
   readonly log: Logger;
   /** Aborts when the machine loses power. */
   readonly signal: AbortSignal;
@@ -41,6 +44,7 @@ export interface ControlPlane {
   /** The API server's port on 127.0.0.1. */
   readonly port: number;
   readonly etcdEndpoint: string;
+  readonly client: AdminClient;
   close(): Promise<void>;
 }
 
@@ -51,6 +55,7 @@ export async function startControlPlane(
   { programs, directory }: RealKubernetes,
   machine: ControlPlaneMachine,
   nodes: NodeTable,
+  realNodeSockets?: string,
 ): Promise<ControlPlane> {
   const { authority, certificate, log, signal } = machine;
   await using cleanup = new AsyncDisposableStack();
@@ -63,12 +68,19 @@ export async function startControlPlane(
   });
   cleanup.defer(() => etcd.close());
   const containers: Containers = new Map();
-  const kubelet = cleanup.use(serveKubeletApi({ authority, certificate, containers, nodes }));
+  const kubelet = realNodeSockets
+    ? undefined
+    : cleanup.use(serveKubeletApi({ authority, certificate, containers, nodes }));
   const port = freePort();
   const admin = await writeCredentials(directory, machine, port);
+  const flags: Partial<Record<string, string[]>> = realNodeSockets
+    ? await flagsForNodes(directory, realNodeSockets)
+    // The IP addresses of emulated kubelets are made up; their DNS name is "localhost".
+    : { "kube-apiserver": ["--kubelet-preferred-address-types=InternalDNS"] };
+  if (realNodeSockets) cleanup.defer(relayToApiServer(realNodeSockets, port).close);
   let failure: CodedError | undefined;
   const run = (name: keyof KubernetesPrograms, args: readonly string[]): void => {
-    const child = startChild(programs[name], args, { endsBy: "KILL" });
+    const child = startChild(programs[name], [...args, ...flags[name] ?? []], { endsBy: "KILL" });
     cleanup.defer(child.close);
     void child.ended.then((output) => {
       if (stop.signal.aborted || signal.aborted) return;
@@ -83,20 +95,22 @@ export async function startControlPlane(
     await systemClock.sleep(POLL_MS, signal);
     signal.throwIfAborted();
   }
-  await registerMetrics(client, kubelet.port);
+  if (kubelet) await registerMetrics(client, kubelet.port);
   const alone = [`--kubeconfig=${directory}/kubeconfig`, "--leader-elect=false", "--secure-port=0"];
   run("kube-scheduler", alone);
   run("kube-controller-manager", [
     ...alone,
-    `--root-ca-file=${directory}/ca.crt`,
-    `--service-account-private-key-file=${directory}/server.key`,
+    `--root-ca-file=${directory}/issuer.crt`,
+    `--service-account-private-key-file=${directory}/accounts.key`,
     // By default, the controller manager would create this directory under /usr.
     `--flex-volume-plugin-dir=${directory}/volumes`,
   ]);
-  const kubelets = runKubelets({ client, nodes, containers, port: kubelet.port, log }, stop.signal);
+  const kubelets = kubelet &&
+    runKubelets({ client, nodes, containers, port: kubelet.port, log }, stop.signal);
   const started = cleanup.move();
   return {
     port,
+    client,
     etcdEndpoint: etcd.endpoint,
     close: async () => {
       stop.abort();
@@ -109,7 +123,7 @@ export async function startControlPlane(
 /** Writes the files that the programs read, and returns their client certificate. */
 async function writeCredentials(
   directory: string,
-  { authority, trusted, certificate }: ControlPlaneMachine,
+  { authority, trusted, certificate, serviceAccountKey }: ControlPlaneMachine,
   port: number,
 ): Promise<CertificateAndKey> {
   const client = await issueKubernetesAdminCertificate(authority, {
@@ -118,6 +132,9 @@ async function writeCredentials(
   });
   const files = {
     "ca.crt": trusted,
+    "issuer.crt": authority.crt,
+    "issuer.key": authority.key,
+    "accounts.key": serviceAccountKey ?? certificate.key,
     "server.crt": certificate.crt,
     "server.key": certificate.key,
     "client.crt": client.crt,
@@ -140,7 +157,7 @@ function apiServerArguments(directory: string, etcd: string, port: number): stri
     `--etcd-servers=${etcd}`,
     `--secure-port=${port}`,
     "--bind-address=127.0.0.1",
-    // Endpoints cannot contain a loopback address, and no real pod needs them.
+    // Endpoints cannot contain a loopback address.
     "--advertise-address=127.0.0.1",
     "--endpoint-reconciler-type=none",
     "--service-cluster-ip-range=10.96.0.0/12",
@@ -148,15 +165,13 @@ function apiServerArguments(directory: string, etcd: string, port: number): stri
     `--client-ca-file=${directory}/ca.crt`,
     `--tls-cert-file=${directory}/server.crt`,
     `--tls-private-key-file=${directory}/server.key`,
-    `--service-account-key-file=${directory}/server.crt`,
-    `--service-account-signing-key-file=${directory}/server.key`,
+    `--service-account-key-file=${directory}/accounts.key`,
+    `--service-account-signing-key-file=${directory}/accounts.key`,
     "--service-account-issuer=https://kubernetes.default",
     `--kubelet-client-certificate=${directory}/client.crt`,
     `--kubelet-client-key=${directory}/client.key`,
     `--proxy-client-cert-file=${directory}/client.crt`,
     `--proxy-client-key-file=${directory}/client.key`,
-    // The IP addresses of emulated machines are made up; their DNS name is "localhost".
-    "--kubelet-preferred-address-types=InternalDNS",
     // As on Talos.
     "--authorization-mode=Node,RBAC",
     "--anonymous-auth=false",

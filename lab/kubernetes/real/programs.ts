@@ -4,6 +4,8 @@
 
 import { delimiter, resolve } from "node:path";
 import { CodedError } from "../../../base/errors.ts";
+import { isProgram } from "../../node/programs.ts";
+import type { Site } from "../../node/site.ts";
 
 const NAMES = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 
@@ -15,6 +17,8 @@ export interface RealKubernetes {
   readonly programs: KubernetesPrograms;
   /** The parent of each cluster's data directory. */
   readonly directory: string;
+  /** If set, machines run real nodes in this site instead of emulated kubelets. */
+  readonly site?: Site | undefined;
 }
 
 /**
@@ -39,13 +43,4 @@ export function findKubernetesPrograms(directory?: string): KubernetesPrograms |
     `Cannot run Kubernetes from "${directory}": it lacks ${missing.join(", ")}; ` +
       'the conda-forge packages "kubernetes-server" and "etcd" have them',
   );
-}
-
-function isProgram(path: string): boolean {
-  try {
-    const { isFile, mode } = Deno.statSync(path);
-    return isFile && ((mode ?? 0) & 0o111) !== 0;
-  } catch {
-    return false;
-  }
 }

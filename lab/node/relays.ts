@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Connects real nodes with the API server, which runs on the host. Its traffic enters and leaves at
+ * the address of a control plane, so the firewalls and routes of both nodes apply.
+ *
+ * @module
+ */
+
+import type { Boot } from "../boot/boot.ts";
+import { hostOf, isTunnelHost } from "../network/reach.ts";
+import { fileItem, type HostItem } from "./host.ts";
+import { addressItem } from "./network.ts";
+import { clusterEndpoint, kubePrismPort } from "./settings.ts";
+
+/** Relays a connection to the first API server that accepts one. */
+const BALANCE = `for server in $(shuf /etc/api-servers); do
+  socat -u /dev/null "TCP:$server,connect-timeout=1" && exec socat - "TCP:$server,nodelay"
+done`;
+
+/** Answers the CONNECT request with which the API server reaches a kubelet or a pod. */
+const CONNECT = `read -r method target version
+while read -r header && [ \${#header} -gt 1 ]; do :; done
+printf 'HTTP/1.1 200 OK\\r\\n\\r\\n'
+exec socat - "TCP:$target,nodelay,connect-timeout=30"`;
+
+const LISTEN = "fork,reuseaddr,nodelay,backlog=64";
+
+/**
+ * KubePrism, the cluster's endpoint in the tunnel, and on a control plane the API server's port.
+ *
+ * @param sockets The common start of the paths of the control plane's sockets.
+ * @param servers The addresses and ports at which the API is served.
+ */
+export function relayItems(boot: Boot, sockets: string, servers: readonly string[]): HostItem[] {
+  const documents = boot.config?.documents ?? [];
+  const items = [
+    fileItem("/etc/api-servers", servers.join("\n")),
+    fileItem("/etc/balance", BALANCE),
+  ];
+  const relay = (program: string, from: string, to: string, prefix: string[] = []): void =>
+    void items.push({ program, command: [...prefix, "socat", from, to] });
+  const [port, api] = [kubePrismPort(documents), `UNIX:${sockets}-api`];
+  // As on Talos, open connections outlive this listener.
+  if (port !== undefined) {
+    const listener = `TCP-LISTEN:${port},bind=127.0.0.1,${LISTEN}`;
+    relay("kubeprism", listener, "EXEC:sh /etc/balance,nofork");
+  }
+  const endpoint = URL.parse(clusterEndpoint(documents));
+  if (endpoint !== null && isTunnelHost(hostOf(endpoint))) {
+    items.push(addressItem(`${hostOf(endpoint)}/128`, "lo"));
+    relay("endpoint", `TCP6-LISTEN:${endpoint.port},ipv6only,${LISTEN}`, api);
+  }
+  const { address } = boot.core.hardware;
+  const own = servers.find((server) => server.startsWith(`${address}:`));
+  if (own === undefined) return items;
+  const withConnections = ["unshare", "--pid", "--kill-child"];
+  relay("api", `TCP-LISTEN:${own.split(":")[1]},${LISTEN}`, api, withConnections);
+  if (own === servers[0]) {
+    items.push(fileItem("/etc/connect", CONNECT));
+    const listener = `UNIX-LISTEN:${sockets}-egress,unlink-early,unlink-close=0,fork,backlog=64`;
+    relay("egress", listener, "EXEC:sh /etc/connect,nofork");
+  }
+  return items;
+}
