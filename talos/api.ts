@@ -28,7 +28,7 @@ import { type LogCalls, logCalls } from "./logs.ts";
 import { readSchematicId } from "./schematic.ts";
 import { type ProbeCalls, probeCalls } from "./probes.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
-import type { TalosTarget } from "./target.ts";
+import type { ClearedTarget, TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
 import {
   clusterVolumes,
@@ -111,9 +111,9 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
    */
   bootstrap(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Returns before the machine goes down. */
-  reboot(target: TalosTarget, options?: RebootOptions): Promise<void>;
+  reboot(target: ClearedTarget, options?: RebootOptions): Promise<void>;
   /** Wipes the machine's state and reboots it into maintenance mode. Talos stays installed. */
-  reset(target: TalosTarget, graceful: boolean, options?: ResetOptions): Promise<void>;
+  reset(target: ClearedTarget, graceful: boolean, options?: ResetOptions): Promise<void>;
   /** The state of the kubelet, and on a control plane of the static pods. */
   readComponents(
     target: TalosTarget,
@@ -125,9 +125,9 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
   /** The status of the machine's own etcd member. Throws if etcd is not running. */
   etcdStatus(target: TalosTarget, options?: TalosCallOptions): Promise<EtcdMemberStatus>;
   /** Transfers the etcd leadership if this machine has it, and removes its own member. */
-  etcdLeave(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
+  etcdLeave(target: ClearedTarget, options?: TalosCallOptions): Promise<void>;
   /** Removes another member. etcd refuses this if the quorum would be lost. */
-  etcdRemoveMember(target: TalosTarget, id: bigint, options?: TalosCallOptions): Promise<void>;
+  etcdRemoveMember(target: ClearedTarget, id: bigint, options?: TalosCallOptions): Promise<void>;
   /** The ID of the running schematic; empty if the image is not from an image factory. */
   readSchematicId(target: TalosTarget, options?: TalosCallOptions): Promise<string>;
   /** The volumes of a machine at this moment, by their IDs. */
@@ -142,7 +142,7 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
   ): Promise<readonly MachineDisk[]>;
   /** Installs Talos, or completes an interrupted installation. It does not reboot. */
   install(
-    target: TalosTarget,
+    target: ClearedTarget,
     what: Installation,
     options?: TalosCallOptions,
   ): Promise<InstallResult>;

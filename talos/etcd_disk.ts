@@ -13,7 +13,7 @@ import { CodedError } from "../base/errors.ts";
 import { withStallTimeout } from "../base/stall.ts";
 import type { Data } from "../proto/gen/talos/common_pb.ts";
 import type { TalosApi } from "./api.ts";
-import type { TalosTarget } from "./target.ts";
+import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
 import { clusterVolumes } from "./volumes.ts";
 
@@ -40,7 +40,7 @@ export interface EtcdObservation {
   readonly member?: RunningMember | undefined;
 }
 
-type Call<T> = (target: TalosTarget, signal: AbortSignal) => T;
+type Call<T, Target = TalosTarget> = (target: Target, signal: AbortSignal) => T;
 
 /** The Talos calls that read, restore and wipe etcd data. */
 export interface EtcdDiskApi {
@@ -60,9 +60,9 @@ export interface EtcdDiskApi {
     signal: AbortSignal,
   ): Promise<void>;
   /** Removes the machine's member and deletes its data. Needs a quorum. */
-  readonly leave: Call<Promise<void>>;
+  readonly leave: Call<Promise<void>, ClearedTarget>;
   /** Wipes the volume that etcd is on and reboots; the configuration stays. */
-  readonly wipe: Call<Promise<void>>;
+  readonly wipe: Call<Promise<void>, ClearedTarget>;
   readonly restartKubelet: Call<Promise<void>>;
 }
 

@@ -24,6 +24,11 @@ export interface TalosTarget {
   readonly credentials?: TalosCredentials;
 }
 
+declare const cleared: unique symbol;
+
+/** The target of a destructive call. Only `clear` in `controllers/disruption/guards.ts` makes one. */
+export type ClearedTarget = TalosTarget & { readonly [cleared]: true };
+
 /** The port of the machine API; fixed by Talos. */
 export const TALOS_API_PORT = 50000;
 

@@ -15,7 +15,7 @@ import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.
 import { RebootRequest_Mode, UpgradeRequest_RebootMode } from "../proto/gen/talos/machine_pb.ts";
 import { CONTAINERD, followInstaller } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
-import type { TalosTarget } from "./target.ts";
+import type { ClearedTarget, TalosTarget } from "./target.ts";
 
 /** The parameters of an upgrade. */
 export interface UpgradeParameters {
@@ -48,12 +48,12 @@ export interface UpgradeCalls {
   pullInstaller(target: TalosTarget, what: UpgradeParameters, options: Signalled): Promise<void>;
   /** Installs the new version next to the running one, and makes it the default boot entry. */
   replaceSystem(
-    target: TalosTarget,
+    target: ClearedTarget,
     what: UpgradeParameters,
     options: Signalled,
   ): Promise<UpgradeCallResult>;
   bootNewSystem(
-    target: TalosTarget,
+    target: ClearedTarget,
     options: Signalled & Pick<UpgradeParameters, "isPowerCycle">,
   ): Promise<void>;
   /** Disables the automatic fallback to the previous Talos version. */

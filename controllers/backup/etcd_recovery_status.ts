@@ -51,6 +51,7 @@ import {
   restartKubelets,
   survey,
 } from "./survey.ts";
+import { clear } from "../disruption/guards.ts";
 
 const INPUTS = {
   request: one(EtcdRecovery),
@@ -178,15 +179,16 @@ async function act(
   if (action.kind === "restartKubelets") {
     return { missedKubelets: await restartKubelets(etcdDisk, workers, signal) };
   }
+  const cleared = ({ target }: ReachableMachine) => clear(target, { operation: "restoreEtcd" }, {});
   const wipe = async (machines: readonly ReachableMachine[]): Promise<undefined> => {
     // All resets must have returned before the machines are inspected again.
-    const calls = machines.map(({ target }) => etcdDisk.wipe(target, signal));
+    const calls = machines.map((machine) => etcdDisk.wipe(cleared(machine), signal));
     await Promise.allSettled(calls);
     await Promise.all(calls);
   };
   if (action.kind === "wipe") return await wipe(action.machines);
   if (action.kind === "leave") {
-    return await etcdDisk.leave(action.machine.target, signal).catch((error) => {
+    return await etcdDisk.leave(cleared(action.machine), signal).catch((error) => {
       if (signal.aborted || action.wipeOnFailure.length === 0) throw error;
       return wipe(action.wipeOnFailure);
     });

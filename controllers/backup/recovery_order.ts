@@ -14,8 +14,9 @@
 
 import { instantMs } from "../../cosi/resource.ts";
 import type { EtcdRecoveryStatusSpec as Run } from "../../proto/gen/batuta/recovery_pb.ts";
-import { isQuorum, JOIN_TIMEOUT_MS } from "../etcd/quorum.ts";
+import { isQuorum } from "../etcd/quorum.ts";
 import { hasData, isVoting, type ReachableMachine, type SurveyedMachine } from "./survey.ts";
+import { JOIN_TIMEOUT_MS } from "../disruption/timers.ts";
 
 /** After this time, members that cannot leave the old etcd are wiped together, in ms. */
 const LEAVE_TIMEOUT_MS = 60_000;

@@ -4,8 +4,7 @@
  * Decides which machines of a cluster may be down now.
  *
  * A grant is stored before the node is cordoned, and ends after the uncordon. Machines that are down
- * for any other reason count against the budget too. A machine that is broken itself waits neither
- * for those nor for the health checks, because its operation may be the fix.
+ * for any other reason count against the budget too. `guards.ts` says what a broken machine skips.
  *
  * Locks are taken in one order: rollout slot, grant, etcd mutex. A machine that waits here returns its
  * slot when another needs it first, and the quorum checks do not wait for it.
@@ -28,6 +27,9 @@ import {
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
+import { AWAY_MS, SKIPPED_MS, SUSPECT_MS, YIELD_MS } from "./timers.ts";
+import { applies, asGuarded, findRefusal } from "./guards.ts";
+import type { Holds } from "./holds.ts";
 
 /** A machine that has a MachineDisruption. */
 export interface Claim {
@@ -42,11 +44,14 @@ export interface Claim {
   readonly isControlPlane: boolean;
   /** How many machines may be down, this one included. */
   readonly limit: number;
-  /** A pause or a closed maintenance window. */
-  readonly hold?: Reason | undefined;
+  readonly holds?: Partial<Holds>;
+  /** For a removal: its machine set, and how many of its machines may leave at once. */
+  readonly leaving?: { readonly set: string; readonly limit: number } | undefined;
+  /** What its drain cannot get past. */
+  readonly drainBlocker?: Reason | undefined;
   /** The Jobs may fail because of the version that this rollback removes. */
   readonly skipsJobs?: boolean;
-  /** What waits for a rollout slot of the machine's set: the fix of a machine, or any patch. */
+  /** What waits for a slot of its set. A change that needs no reboot counts as a fix. */
   readonly slotWantedBy?: "fix" | "patch" | undefined;
 }
 
@@ -83,15 +88,6 @@ export interface BudgetDecision {
   readonly needsChecks: boolean;
 }
 
-/** An uncordon that fails for this long no longer holds the grant, in ms. */
-const UNCORDON_MS = 2 * 60_000;
-/** A broken worker waits at most this long for another machine to come back, in ms. */
-const TURN_MS = 10 * 60_000;
-/** A machine waits at least this long before it returns its rollout slot, in ms. */
-const YIELD_MS = 30_000;
-/** For this long after its return or a failed check, a machine may be what the checks fail on, in ms. */
-const SUSPECT_MS = 60 * 60_000;
-
 /** Ends the grants of machines that are back, and makes the new ones that the budget allows. */
 export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const { current, nowMs } = facts;
@@ -99,13 +95,13 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (grant) => {
     const claim = claims.get(grant.machine);
     const isHeld = claim?.disruption === grant.disruption &&
-      (claim.step !== Step.UNCORDON || nowMs - claim.sinceMs < UNCORDON_MS);
+      (claim.step !== Step.UNCORDON || nowMs - claim.sinceMs < SKIPPED_MS);
     return isHeld ? "kept" : "ended";
   });
-  const grants = new Map(kept.map((grant) => [grant.machine, {
-    ...grant,
-    purpose: claims.get(grant.machine)?.purpose ?? grant.purpose,
-  }]));
+  const grants = new Map(kept.map((grant) => {
+    const { purpose, step } = claims.get(grant.machine) ?? { ...grant, step: Step.QUEUED };
+    return [grant.machine, step === Step.QUEUED ? grant : { ...grant, purpose }];
+  }));
   // A result that is older than the return of a machine says nothing about that machine.
   const round = ended.length === 0 && current?.checkRound || String(nowMs);
   const suspect = ended.at(-1)?.machine ??
@@ -115,18 +111,25 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const checked: (Reason | undefined)[] = [];
   let runsJobs = false;
   for (const claim of facts.claims.filter(({ step }) => step < Step.READY).sort(byTurn)) {
-    const isGranted = grants.has(claim.machine);
-    let reason = whyOverBudget(claim, { ...facts, grants, claimOf: claims });
-    if (reason === undefined && !isGranted && needsChecks(claim, facts)) {
-      const ofObjects = whyObjectsFail(claim, facts);
+    const grant = grants.get(claim.machine);
+    const isAdmitted = claim.hasStarted || admits(grant, claim.purpose);
+    const guarded = asGuarded(claim);
+    let reason = (isAdmitted ? undefined : findRefusal(guarded, claim.holds ?? {})) ??
+      whyOverBudget(claim, { ...facts, grants, claimOf: claims });
+    if (reason === undefined && !isAdmitted && hasChecks(facts) && applies("jobs", guarded)) {
+      // The drain under an earlier grant may fail these checks. The wipe checks the data instead.
+      const ofObjects = !grant && applies("checks", guarded)
+        ? whyObjectsFail(claim, facts)
+        : undefined;
       runsJobs ||= ofObjects === undefined && !claim.skipsJobs;
       reason = ofObjects ?? whyJobsFail(claim, round, facts);
       checked.push(reason);
       const isFix = claim.purpose === Purpose.CONFIG || claim.purpose === Purpose.UPGRADE;
       if (isFix && claim.machine === suspect && reason?.severity === "blocked") reason = undefined;
     }
+    if (claim.slotWantedBy === "fix" && mayYield(claim, nowMs)) reason ??= claim.drainBlocker;
     if (reason !== undefined) waits.push({ claim, reason });
-    else if (!isGranted) grants.set(claim.machine, grantFor(claim, nowMs));
+    else if (!admits(grant, claim.purpose)) grants.set(claim.machine, grantFor(claim, nowMs));
   }
 
   const isExhausted = waits.some(({ reason }) =>
@@ -167,13 +170,9 @@ function hasChecks({ jobs, objectChecks }: BudgetFacts): boolean {
   return jobs.length > 0 || objectChecks !== undefined;
 }
 
-/** The operation on a broken machine may be its fix, which a wipe never is. */
-function mayBeFix({ isBroken, purpose }: Claim): boolean {
-  return isBroken && purpose !== Purpose.REMOVAL;
-}
-
-function needsChecks(claim: Claim, facts: BudgetFacts): boolean {
-  return !mayBeFix(claim) && !claim.hasStarted && hasChecks(facts);
+/** Operations share the grant of their machine, but a removal must be admitted itself. */
+export function admits(grant: DisruptionGrant | undefined, purpose: Purpose): boolean {
+  return grant !== undefined && (purpose !== Purpose.REMOVAL || grant.purpose === purpose);
 }
 
 /** Whether anything but the machine's own set can make it wait. */
@@ -186,18 +185,32 @@ interface Ledger extends BudgetFacts {
   readonly claimOf: ReadonlyMap<string, Claim>;
 }
 
+/** Why the only claim, which has its grant, no longer fits the budget. */
+export function findBudgetRefusal(facts: BudgetFacts): Reason | undefined {
+  const [claim] = facts.claims;
+  const grants = new Map(facts.current?.grants.map((grant) => [grant.machine, grant]));
+  return claim && whyOverBudget(claim, { ...facts, grants, claimOf: new Map() });
+}
+
 function whyOverBudget(claim: Claim, ledger: Ledger): Reason | undefined {
   const { grants, claimOf, down, excused } = ledger;
   const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
   const isLimited = isGoverned(claim, ledger);
-  if (claim.hasStarted || !isLimited && !claim.isControlPlane) return undefined;
+  if (claim.hasStarted || !isLimited && !claim.isControlPlane && !claim.leaving) return undefined;
   const isOther = (machine: string) => machine !== claim.machine && !excused.includes(machine);
   const others = [...grants.values()].filter(({ machine }) => isOther(machine));
   const isGranted = grants.has(claim.machine);
-  if (mayBeFix(claim)) return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
+  if (!applies("budget", asGuarded(claim))) {
+    return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
+  }
+  if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
   if (!isGranted) {
-    if (isLimited && claim.hold !== undefined) return claim.hold;
-    if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
+    // Disconnected machines leave their set's queue together, and may all come back.
+    const { set, limit = Infinity } = claim.leaving ?? {};
+    const leaving = others.map(({ machine }) => machine).filter((id) =>
+      claimOf.get(id)?.leaving?.set === set
+    );
+    if (leaving.length >= limit) return WaitingForDisruptionBudget(leaving);
     // The quorum checks do not see a control plane that has a grant and has not gone down yet.
     const plane = claim.isControlPlane &&
       others.find(({ machine, purpose }) =>
@@ -242,7 +255,7 @@ function whyNotItsTurn(
   const busy = others.filter(({ machine, since, wasBroken }) => {
     const { step = Step.QUEUED, sinceMs = 0 } = ledger.claimOf.get(machine) ?? {};
     const elapsedMs = ledger.nowMs - Math.max(sinceMs, instantMs(since));
-    return (step >= Step.READY || wasBroken) && elapsedMs < TURN_MS;
+    return (step >= Step.READY || wasBroken) && elapsedMs < AWAY_MS;
   }).map(({ machine }) => machine);
   return claim.isControlPlane || fits(claim, busy, ledger)
     ? undefined
@@ -274,12 +287,15 @@ function whyJobsFail(claim: Claim, round: string, { jobs }: BudgetFacts): Reason
     : DisruptionReason.WaitingForHealthChecks(message);
 }
 
+function mayYield({ purpose, sinceMs }: Claim, nowMs: number): boolean {
+  return (purpose === Purpose.UPGRADE || purpose === Purpose.CONFIG) && nowMs - sinceMs >= YIELD_MS;
+}
+
 function mustYield(claim: Claim, reason: Reason, nowMs: number): boolean {
-  const { purpose, slotWantedBy, sinceMs } = claim;
-  if (purpose !== Purpose.UPGRADE && purpose !== Purpose.CONFIG) return false;
+  const { purpose, slotWantedBy, holds = {} } = claim;
   const isWanted = slotWantedBy === "fix" ||
     slotWantedBy === "patch" && purpose === Purpose.UPGRADE && reason.severity === "blocked";
-  return nowMs - sinceMs >= YIELD_MS && (isWanted || reason === claim.hold);
+  return mayYield(claim, nowMs) && (isWanted || Object.values(holds).includes(reason));
 }
 
 function rememberSuspect(

@@ -8,6 +8,7 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { type BudgetFacts, type Claim, decideGrants } from "./budget_plan.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
 
 function claim(machine: string, fields: Partial<Claim> = {}): Claim {
   const flags = { isBroken: false, hasStarted: false, isControlPlane: false };
@@ -36,6 +37,10 @@ const FAILING = { objectChecks: { failure: "ceph is degraded" } };
 const UNLIMITED = { limit: Infinity };
 const PLANE = { isControlPlane: true, limit: 2 };
 const BROKEN = { isBroken: true };
+
+const REMOVAL = { purpose: Purpose.REMOVAL };
+const FAILED_JOB = { jobs: [{ name: "ceph", round: "1", isPassed: false, failure: "degraded" }] };
+const BLOCKED = { step: Step.DRAIN, drainBlocker: RemovalReason.DrainBlockedByPDB("db") };
 
 const CASES: Readonly<Record<string, readonly [Claim[], Partial<BudgetFacts>, string]>> = {
   "grants one machine, whatever the operations": [
@@ -84,6 +89,45 @@ const CASES: Readonly<Record<string, readonly [Claim[], Partial<BudgetFacts>, st
     { down: ["d"] },
     "c:DisruptionBudgetExhausted",
   ],
+  "holds a locked machine, even a broken one without a budget": [
+    [claim("a", { ...BROKEN, ...UNLIMITED, holds: { lock: RolloutReason.MachineLocked() } })],
+    { nowMs: 30_000 },
+    "a:MachineLocked:yields",
+  ],
+  "runs the Jobs again for the removal of a drained machine": [
+    [claim("a", REMOVAL)],
+    { current: HOLDS_A, ...FAILED_JOB },
+    "a a:HealthCheckFailed",
+  ],
+  "leaves the conditions to the data check for such a removal": [[claim("a", REMOVAL)], {
+    current: HOLDS_A,
+    ...FAILING,
+  }, "a"],
+  "runs the Jobs for the removal of a broken machine": [
+    [claim("a", { ...REMOVAL, ...BROKEN })],
+    FAILED_JOB,
+    "a:HealthCheckFailed",
+  ],
+  "keeps to the delete strategy of each set": [
+    ["a", "b", "c"].map((id) =>
+      claim(id, { ...REMOVAL, ...UNLIMITED, leaving: { set: id === "c" ? "y" : "x", limit: 1 } })
+    ),
+    {},
+    "a c b:WaitingForDisruptionBudget",
+  ],
+  "takes the slot from a blocked drain for a fix": [
+    [claim("a", { ...BLOCKED, slotWantedBy: "fix" })],
+    { current: HOLDS_A, nowMs: 30_000 },
+    "a a:DrainBlockedByPDB:yields",
+  ],
+  "gives a blocked drain some time first": [[claim("a", { ...BLOCKED, slotWantedBy: "fix" })], {
+    current: HOLDS_A,
+  }, "a"],
+  "keeps a blocked drain going if the others would reboot too": [
+    [claim("a", { ...BLOCKED, slotWantedBy: "patch" })],
+    { current: HOLDS_A, nowMs: 30_000 },
+    "a",
+  ],
   "fixes broken workers in turn": [
     [claim("c", BROKEN), claim("d", BROKEN)],
     { down: ["c", "d"] },
@@ -121,7 +165,7 @@ const CASES: Readonly<Record<string, readonly [Claim[], Partial<BudgetFacts>, st
     "a:DisruptionBudgetExhausted:yields",
   ],
   "starts nothing after the window has closed": [
-    [claim("a", { hold: RolloutReason.OutsideMaintenanceWindow(undefined) })],
+    [claim("a", { holds: { window: RolloutReason.OutsideMaintenanceWindow(undefined) } })],
     {},
     "a:OutsideMaintenanceWindow",
   ],

@@ -2,12 +2,12 @@
 
 /**
  * Lists the operations that want a machine down, from the intent that each has stored. Any new
- * operation that takes machines down must be added here, and must wait for `clearance.ts`.
+ * operation that takes machines down must be added here, and must pass `final_check.ts`.
  *
  * @module
  */
 
-import { derived, type FactsOf, one, parent } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, one, parent, quiet } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
@@ -25,6 +25,8 @@ import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_statu
 import { DisruptionRequest, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { BOOT } from "../talos/target.ts";
 import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./clearance.ts";
+import { AWAY_MS, WIPE_REQUEST_MS } from "./timers.ts";
+import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 
 /** The inputs from which the demands follow. */
 export const DEMAND_INPUTS = {
@@ -38,6 +40,7 @@ export const DEMAND_INPUTS = {
   request: one(DisruptionRequest),
   isConnected: derived({ own: one(Machine) }, ({ own }) => own?.spec.connected === true),
   boot: BOOT,
+  forced: quiet(one(NodeForceDestroyRequest)),
 };
 
 /** The inputs, and the time. */
@@ -51,15 +54,11 @@ export interface Demand {
   readonly isForUnhealthy?: boolean;
   /** It is past the point at which it could wait, so it only counts against the budget. */
   readonly hasStarted?: boolean;
+  /** It has no call left to make that needs a drained node. */
+  readonly isSent?: boolean;
 }
 
 type Member = Resource<typeof ClusterMachine>;
-
-/** A machine that has not reconnected this long after its reset no longer uses the budget, in ms. */
-const RESET_MS = 10 * 60_000;
-
-/** A request to wipe disks expires if the removal does not follow within this time, in ms. */
-const WIPE_REQUEST_MS = 60_000;
 
 /** The demands on a machine. The first one decides how its drain ends. */
 export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
@@ -70,27 +69,39 @@ export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
   );
   const tickets = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
   const request = findRequest(machine, facts)?.spec;
+  const reboot = facts.current?.spec.reboot;
+  const isSent = request?.purpose === Purpose.DRAIN ||
+    reboot?.ticket === request?.ticket &&
+      (reboot?.sent !== undefined || reboot?.boot !== facts.boot);
   return [
     ...repair
-      ? [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(repair), isForUnhealthy: true }]
+      ? [{
+        purpose: Purpose.REPAIR,
+        ticket: repairTicketOf(repair),
+        isForUnhealthy: true,
+        isSent: true,
+      }]
       : [],
     ...ofUpgrade(facts),
-    ...tickets.map((ticket) => ({ purpose: Purpose.CONFIG, ticket })),
+    ...tickets.map((ticket) => ({
+      purpose: Purpose.CONFIG,
+      ticket,
+      isSent: !facts.config?.spec.applyingSha256,
+    })),
     ...request && request.purpose !== Purpose.REMOVAL
-      ? [{ purpose: request.purpose, ticket: request.ticket }]
+      ? [{ purpose: request.purpose, ticket: request.ticket, isSent }]
       : [],
   ];
 }
 
-function ofRemoval({ config, isConnected, nowMs }: DemandFacts): Demand[] {
+function ofRemoval({ config, current, forced, isConnected, nowMs }: DemandFacts): Demand[] {
   const { step = RemovalStep.NONE, resetAt } = config?.spec.removal ?? {};
-  const isResetting = resetAt !== undefined && nowMs - instantMs(resetAt) < RESET_MS;
-  if (step < RemovalStep.DRAIN || !isConnected && !isResetting) return [];
-  return [{
-    purpose: Purpose.REMOVAL,
-    ticket: REMOVAL_TICKET,
-    hasStarted: resetAt !== undefined,
-  }];
+  const isResetting = resetAt !== undefined && nowMs - instantMs(resetAt) < AWAY_MS;
+  const isSent = resetAt !== undefined || step > RemovalStep.RESET || forced !== undefined;
+  // A drained node stays down while its machine is disconnected.
+  const isKept = isSent ? isResetting : current?.spec.cordoned;
+  if (step < RemovalStep.DRAIN || !isConnected && !isKept) return [];
+  return [{ purpose: Purpose.REMOVAL, ticket: REMOVAL_TICKET, hasStarted: isSent, isSent }];
 }
 
 /** A machine that is upgraded before it has joined its cluster serves nothing. */
@@ -103,6 +114,7 @@ function ofUpgrade({ upgrade }: DemandFacts): Demand[] {
     ticket: upgradeTicketOf(upgrade.spec),
     isForUnhealthy: ill,
     hasStarted: step !== UpgradeStep.INSPECT && step !== UpgradeStep.DRAIN,
+    isSent: step === UpgradeStep.RETURN || step === UpgradeStep.RECOVER,
   }];
 }
 

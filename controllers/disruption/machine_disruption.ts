@@ -9,7 +9,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
-import { codeOf, formatError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
 import { redactParameters } from "../../base/redact.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
@@ -19,8 +19,6 @@ import {
   first,
   type GatherOptions,
   group,
-  lookup,
-  one,
   outside,
   parent,
   quiet,
@@ -33,38 +31,41 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
-import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { drainModeOf } from "../../resources/cluster/disruption_budget.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterDisruptions,
   DisruptionRequest,
   MachineDisruption,
 } from "../../resources/maintenance/disruption.ts";
-import { findRestoreHold } from "../../resources/maintenance/hold.ts";
-import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
 import type { TalosApi } from "../../talos/api.ts";
-import { findKubernetesTarget } from "../cluster/kubernetes_target.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
-import { isTalosReady } from "../config/apply/return_plan.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
-import { createHealthGate, type HealthGate, type HealthPorts } from "../health/gate.ts";
-import { checkEtcd, type EtcdPort } from "../rollout/etcd_check.ts";
-import { listControlPlanes, QUORUM_SOURCES } from "../rollout/quorum_recheck.ts";
+import {
+  createHealthGate,
+  HEALTH_SOURCES,
+  type HealthGate,
+  type HealthPorts,
+} from "../health/gate.ts";
+import type { EtcdPort } from "../rollout/etcd_check.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { TARGET } from "../talos/target.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
-import { listActiveSlots } from "./clearance.ts";
 import { DEMAND_INPUTS, listDemands } from "./demands.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
-import { type Changes, enter, planDisruption, type ProcedureAction } from "./procedure_plan.ts";
+import { enter, planDisruption } from "./procedure_plan.ts";
+import { AWAY_MS } from "./timers.ts";
+import { CONDITION_INPUTS, readConditionEvidence } from "../health/condition.ts";
+import { HOLD_INPUTS, readHolds } from "./holds.ts";
+import { HAS_HEALTH_CHECKS } from "./policy.ts";
+import { BlockedError } from "../../cosi/plan.ts";
+import { findMachineNode, readCordon } from "./machine_node.ts";
+import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";
+import type { Changes, ProcedureAction } from "./procedure_facts.ts";
 
 /** The external dependencies of the procedure. */
 export interface ProcedurePorts extends HealthPorts {
@@ -78,20 +79,20 @@ export interface ProcedurePorts extends HealthPorts {
 const DETAILS = {
   budget: parent(ClusterDisruptions, LABEL_CLUSTER),
   live: LIVE_STATUS,
+  condition: unread(group(CONDITION_INPUTS)),
+  holds: unread(group(HOLD_INPUTS)),
+  hasChecks: HAS_HEALTH_CHECKS,
   isObserved: OBSERVED,
   settings: quiet(MACHINE_SETTINGS),
   policy: quiet(first(every(RiskPolicy))),
-  identity: quiet(one(ClusterMachineIdentity)),
   target: quiet(TARGET),
-  restore: quiet(parent(RestoreCheck, LABEL_CLUSTER)),
-  maintenance: quiet(parent(ClusterMaintenance, LABEL_CLUSTER)),
 };
 
 const INPUTS = {
   ...DEMAND_INPUTS,
   details: unread(group(DETAILS)),
-  quorum: QUORUM_SOURCES,
-  bootstrap: lookup(ClusterBootstrapStatus),
+  health: HEALTH_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
 };
 
 type Member = Resource<typeof ClusterMachine>;
@@ -107,9 +108,6 @@ const MAX_ERROR_LENGTH = 1_000;
 
 /** High, so that a slow eviction on one node does not delay other machines. */
 const CONCURRENCY = 256;
-
-/** A control plane that was told to reboot counts as unavailable for at most this long, in ms. */
-const GOES_DOWN_MS = 10 * 60_000;
 
 export function machineDisruptionController(ports: ProcedurePorts): Controller {
   const gate = createHealthGate(ports);
@@ -144,6 +142,7 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
       } catch (error) {
         if (codeOf(error) === undefined || signal.aborted) throw error;
         if (action.call === "deleteRequest") throw error;
+        if (error instanceof BlockedError) return blockerOf(error.reason);
         return blockerOf(DisruptionReason.DisruptionCallFailed(formatError(error)));
       }
     },
@@ -151,37 +150,42 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
 }
 
 async function gatherFacts(
-  { kubernetes }: ProcedurePorts,
+  ports: ProcedurePorts,
   gate: HealthGate,
   machine: Member,
   reader: Reader,
   { inputs, signal }: Omit<GatherOptions<typeof INPUTS>, "inputs"> & { readonly inputs: Inputs },
 ) {
-  const { id, labels } = machine.metadata;
+  const { id } = machine.metadata;
   const details = await readInputs(DETAILS, machine, reader);
-  const { live, isObserved, settings, policy, identity, restore, maintenance } = details;
-  const cluster = await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader);
-  const name = identity?.spec.nodename;
-  const node = cluster && name ? { cluster, name } : undefined;
-  const budget = details.budget?.spec;
-  // Talos can be ready without an API server. No health check passes then, and the change may be
-  // the fix.
-  const lacksApi = LABEL_CONTROL_PLANE_ROLE in labels && cluster !== undefined &&
-    budget?.waits.some((wait) => wait.machine === id) === true &&
-    !(await kubernetes.health(cluster, { signal })).isReady;
+  const { live, isObserved, settings, policy, hasChecks } = details;
+  const found = await findMachineNode(machine, reader);
+  const node = found?.isShared ? undefined : found;
+  const demands = listDemands(machine, inputs);
+  const purpose = demands[0]?.purpose ?? Purpose.UNSPECIFIED;
+  // No fix reaches an unreachable machine, so its Lease matters only to a removal.
+  const needsEvidence = live
+    ? demands.length > 0
+    : purpose === Purpose.REMOVAL && !inputs.isConnected;
+  const evidence = needsEvidence
+    ? await readConditionEvidence(ports, machine, reader, signal)
+    : { live };
+  const isDrained = inputs.current?.spec.isDrained === true &&
+    demands.some(({ isSent }) => !isSent);
   return {
     ...inputs,
     ...await checkReboot(gate, id, inputs, reader, signal),
-    budget,
+    budget: details.budget?.spec,
     settings,
     node,
     target: details.target,
     drainMode: drainModeOf(settings, policy),
     hasNode: node !== undefined,
-    isReady: isObserved ? isTalosReady(live) && !lacksApi : undefined,
-    isReachable: live !== undefined,
-    restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
-    findEtcd: () => findEtcd(machine, reader),
+    hasChecks,
+    evidence: isObserved ? evidence : undefined,
+    cordon: await readCordon(ports.kubernetes, node, { isDrained }, signal),
+    holds: await readHolds(machine, purpose, reader, inputs.nowMs),
+    reader,
   };
 }
 
@@ -204,17 +208,6 @@ async function checkReboot(
   return { verdict: await gate.check(id, change, reader, signal) };
 }
 
-/** The other parties to a quorum check; absent for a worker, and before etcd is bootstrapped. */
-async function findEtcd({ metadata: { labels } }: Member, reader: Reader) {
-  const cluster = labels[LABEL_CLUSTER] ?? "";
-  const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
-  if (!(LABEL_CONTROL_PLANE_ROLE in labels) || !bootstrap?.spec.bootstrapped) return undefined;
-  return {
-    peers: await listControlPlanes(cluster, reader),
-    slots: await listActiveSlots(labels, reader),
-  };
-}
-
 function blockerOf(reason: Reason | undefined): Changes {
   const { message = "", code = "" } = reason ?? {};
   return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
@@ -234,9 +227,9 @@ async function makeCall(
     return {};
   }
   if (call === "reboot") {
-    const refusal = await requestReboot(ports, machine, facts, signal);
-    const sent = refusal === undefined ? timestampFromMs(clock.nowMs()) : undefined;
-    return { ...blockerOf(refusal), reboot: record.reboot && { ...record.reboot, sent } };
+    await requestReboot(ports, machine, facts, signal);
+    const sent = timestampFromMs(clock.nowMs());
+    return { ...blockerOf(undefined), reboot: record.reboot && { ...record.reboot, sent } };
   }
   if (node === undefined) return {};
   switch (call) {
@@ -249,9 +242,16 @@ async function makeCall(
       return { ...enter(Step.DRAIN, clock.nowMs()), cordoned, isOnlyNode: nodes.length === 1 };
     }
     case "drain": {
-      const { pods, isDone, blocker } = await drainRound(kubernetes, {
+      const isRemoval = record.purpose === Purpose.REMOVAL;
+      // The pods of a broken machine may never terminate, but a refused eviction still holds its wipe.
+      const onlyEvicts = isRemoval && record.isBroken;
+      const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) =>
+        (await kubernetes.listLeavingPods(...request)).filter((pod) =>
+          !(onlyEvicts && pod.isTerminating)
+        );
+      const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
         node,
-        isStrict: facts.drainMode !== "basic",
+        isStrict: (facts.drainMode !== "basic" || isRemoval && facts.hasChecks) && !onlyEvicts,
         isOnlyNode: record.isOnlyNode,
         podSelector: settings.drainPodSelector,
         pods: record.hasListedPods ? record.pods : undefined,
@@ -266,28 +266,28 @@ async function makeCall(
   }
 }
 
-/** Sends the reboot, unless etcd needs the machine. The mutex is held only for these calls. */
+/** Sends the reboot. It has no rollout slot, so a control plane is checked under the etcd mutex. */
 async function requestReboot(
-  { talos, clock, reboots }: ProcedurePorts & { readonly reboots: Reboots },
-  { metadata: { id, labels } }: Member,
-  { target, request, settings, findEtcd }: Facts,
+  ports: ProcedurePorts & { readonly reboots: Reboots },
+  machine: Member,
+  { target, request, settings, reader }: Facts,
   signal: AbortSignal,
-): Promise<Reason | undefined> {
-  if (target === undefined) return DisruptionReason.RebootInProgress("the machine is unreachable");
-  const isPowerCycle = request?.spec.powerCycle || settings.rebootMode === "powercycle";
-  const send = () => talos.reboot(target, { signal, isPowerCycle }).then(() => undefined);
-  if (!(LABEL_CONTROL_PLANE_ROLE in labels)) return await send();
-  return await withEtcdMutex(talos, labels[LABEL_CLUSTER] ?? "", async () => {
-    const etcd = await findEtcd();
-    const refusal = etcd &&
-      await checkEtcd(talos, { kind: "leaves", machine: id, ...etcd }, { signal });
-    if (refusal !== undefined) return storedReason(refusal.reasonCode, refusal.reason);
-    const untilMs = clock.nowMs() + GOES_DOWN_MS;
+): Promise<void> {
+  const { talos, clock, reboots } = ports;
+  const { id, labels } = machine.metadata;
+  if (!target || !request) throw new CodedError("unavailable", "The machine is unreachable");
+  const { ticket, purpose, powerCycle } = request.spec;
+  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+  const send = async (): Promise<void> => {
+    const intent = { operation: "reboot", purpose, ticket } as const;
+    const check = await runFinalCheck(machine, intent, { ports, reader, signal });
+    const cleared = await check.clear(target, signal);
+    const untilMs = clock.nowMs() + AWAY_MS;
     reboots.set(id, target.boot);
-    markUnavailable(talos, {
-      machine: id,
-      isPending: () => reboots.get(id) === target.boot && clock.nowMs() < untilMs,
-    });
-    return await send();
-  });
+    const isPending = () => reboots.get(id) === target.boot && clock.nowMs() < untilMs;
+    if (isControlPlane) markUnavailable(talos, { machine: id, isPending });
+    const isPowerCycle = powerCycle || settings.rebootMode === "powercycle";
+    await talos.reboot(cleared, { signal, isPowerCycle });
+  };
+  await (isControlPlane ? withEtcdMutex(talos, labels[LABEL_CLUSTER] ?? "", send) : send());
 }

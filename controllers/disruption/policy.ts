@@ -11,8 +11,10 @@ import {
   disruptionBudgetOf,
   drainModeOf,
 } from "../../resources/cluster/disruption_budget.ts";
-import type { Settings } from "../../resources/cluster/settings.ts";
+import { type Settings, settingsOf } from "../../resources/cluster/settings.ts";
 import { readMachineSettings } from "../upgrade/machine_settings.ts";
+import { derived, parent, quiet, siblings } from "../../cosi/inputs.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 
 /** The settings that decide how a machine is taken down, with the server's defaults. */
 export interface DisruptionPolicy {
@@ -39,3 +41,10 @@ export function readDisruptionPolicy(
     hasChecks: hasJobs || settings.healthChecks !== undefined,
   };
 }
+
+/** Whether the cluster of a machine has a health check of either kind. It causes no reconcile. */
+export const HAS_HEALTH_CHECKS = quiet(derived(
+  { cluster: parent(Cluster, LABEL_CLUSTER), jobs: siblings(KubernetesHealthCheck, LABEL_CLUSTER) },
+  ({ cluster, jobs }) =>
+    jobs.length > 0 || settingsOf(cluster?.metadata).healthChecks !== undefined,
+));

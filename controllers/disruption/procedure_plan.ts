@@ -5,19 +5,17 @@
  * operations act, and uncordon the node when none of them wants it down any more.
  *
  * Operations that meet on one machine share its grant, so a fix reaches a machine that an earlier
- * change has broken. A machine that stays unready is not drained: its pods would never terminate.
+ * change has broken. `guards.ts` says which operations drain a broken machine.
  *
  * @module
  */
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../base/reason.ts";
 import { sh } from "../../base/shell.ts";
 import type { Plan, Write } from "../../cosi/plan.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import {
-  type ClusterDisruptionsSpec,
   DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
@@ -26,64 +24,28 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { SETTINGS, type Settings } from "../../resources/cluster/settings.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import type { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
-import { type GatedChange, HEALTH_POLL_MS } from "../health/gate.ts";
-import type { Verdict } from "../health/stabilization.ts";
+import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { type Demand, findRequest, listDemands } from "./demands.ts";
+import { BROKEN_MS, LOST_MS, NO_API_MS } from "./timers.ts";
+import { applies, asGuarded, findRefusal } from "./guards.ts";
+import { admits } from "./budget_plan.ts";
+import { decideCondition } from "../health/condition.ts";
+import type {
+  Changes,
+  Move,
+  ProcedureAction,
+  ProcedureFacts,
+  Situation,
+} from "./procedure_facts.ts";
 import { isNodeTicket } from "./clearance.ts";
-import { type Demand, type DemandFacts, findRequest, listDemands } from "./demands.ts";
-
-/** The inputs of the procedure, in addition to the ClusterMachine. */
-export interface ProcedureFacts extends DemandFacts {
-  readonly budget: ClusterDisruptionsSpec | undefined;
-  readonly settings: Settings;
-  readonly drainMode: NonNullable<Settings["drain"]>;
-  /** The machine has a node, and its cluster a Kubernetes endpoint. */
-  readonly hasNode: boolean;
-  /** Absent until this server has observed the machine. */
-  readonly isReady: boolean | undefined;
-  readonly isReachable: boolean;
-  readonly restoreHold: Reason | undefined;
-  /** Before a requested reboot: the health checks that fail. */
-  readonly failing?: readonly string[];
-  readonly baseline?: GatedChange["baseline"];
-  /** After a requested reboot: the verdict of the health gate. */
-  readonly verdict?: Verdict;
-}
-
-/** A call to Kubernetes or Talos, whose result updates the record. */
-export interface ProcedureAction {
-  readonly call: "inspect" | "drain" | "uncordon" | "reboot" | "deleteRequest";
-  readonly record: MachineDisruptionSpec;
-}
-
-/** Changed fields of a MachineDisruption. */
-export type Changes = Partial<Omit<MachineDisruptionSpec, "$typeName" | "$unknown">>;
-
-interface Move {
-  readonly changes?: Changes;
-  readonly call?: ProcedureAction["call"];
-  readonly waiting?: Reason;
-  readonly retryAfterMs?: number;
-}
-
-interface Situation extends ProcedureFacts {
-  readonly id: string;
-  readonly record: MachineDisruptionSpec;
-  readonly demands: readonly Demand[];
-}
 
 type Member = Resource<typeof ClusterMachine>;
 
-/** A machine counts as broken when it has not been ready for this long, in ms. */
-const BROKEN_MS = 60_000;
-/** Some drains are skipped when the Kubernetes API does not answer within this time, in ms. */
-const KUBERNETES_TIMEOUT_MS = 60_000;
-/** A machine that is not back this long after a requested reboot needs an operator, in ms. */
-const REBOOT_MS = 15 * 60_000;
 const CALL_RETRY_MS = 2_000;
 /** The requeue interval while a timeout may expire, in ms. */
 const REQUEUE_MS = 10_000;
@@ -117,36 +79,67 @@ export function planDisruption(
   if (isOver && stored.cordoned && stored.blocker === "") {
     return planRelease(machine, stored, facts);
   }
-  const begun = isOver
-    ? { ...enter(Step.QUEUED, facts.nowMs), id: `${first.ticket}@${facts.nowMs}` }
-    : {};
+  const begun = isOver ? enqueue(first.ticket, facts.nowMs) : {};
   const record = { ...stored, ...begun, ...observe(stored, demands, facts) };
+  const isPending = demands.some(({ isSent }) => !isSent);
+  // A locked machine goes back into service, so that its reboot does not keep the budget.
+  if (
+    facts.holds.lock && first.purpose === Purpose.REBOOT && isPending && record.step !== Step.QUEUED
+  ) {
+    return planRelease(machine, stored, facts);
+  }
+  const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
+  const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
+    !stored.tickets.includes(first.ticket);
+  if (isPending && (hasRecovered || isNewRemoval)) {
+    // A cordoned node keeps its grant, because it still uses the budget.
+    const changes = {
+      ...enqueue(first.ticket, facts.nowMs),
+      ...record.cordoned && { id: record.id },
+    };
+    return write(machine, record, {
+      changes,
+      waiting: DisruptionReason.WaitingForDisruptionBudget(),
+      retryAfterMs: 0,
+    });
+  }
   const situation = { ...facts, id: machine.metadata.id, record, demands };
   return write(machine, record, STEPS[record.step](situation));
+}
+
+/** The fields that ask for a new grant. */
+function enqueue(ticket: string, nowMs: number): Changes {
+  return {
+    ...enter(Step.QUEUED, nowMs),
+    id: `${ticket}@${nowMs}`,
+    wasBroken: false,
+    hasStarted: false,
+  };
 }
 
 function observe(
   stored: MachineDisruptionSpec,
   demands: readonly Demand[],
-  facts: ProcedureFacts,
+  { evidence, nowMs }: ProcedureFacts,
 ): Changes {
-  const { isReachable, nowMs } = facts;
-  // No fix can reach an unreachable machine, and it may be healthy when it is back.
-  const isReady = facts.isReady === undefined ? undefined : facts.isReady || !isReachable;
-  const before = stored.step === Step.UNCORDON ? undefined : stored.unreadySince;
-  const unreadySince = isReady === undefined
-    ? before
-    : isReady
-    ? undefined
-    : before ?? timestampFromMs(nowMs);
-  const isLasting = demands.some(({ isForUnhealthy }) => isForUnhealthy) ||
-    nowMs - instantMs(unreadySince) >= BROKEN_MS;
+  const isNew = stored.step === Step.UNCORDON;
+  const hasLasted = demands.some((each) =>
+    each.isForUnhealthy && !stored.tickets.includes(each.ticket)
+  );
+  const times = {
+    ...!isNew && stored,
+    ...hasLasted && { unreadySince: timestampFromMs(nowMs - BROKEN_MS) },
+  };
+  const condition = evidence && decideCondition(evidence, times, nowMs);
   return {
     purpose: demands[0]?.purpose ?? Purpose.UNSPECIFIED,
     tickets: demands.map(({ ticket }) => ticket),
-    hasStarted: demands.some(({ hasStarted }) => hasStarted),
-    unreadySince,
-    isBroken: isReady === false && isLasting,
+    // An earlier release has started operations without a record.
+    hasStarted: demands.some(({ hasStarted, isSent }) =>
+      hasStarted && (isSent || isNew || stored.hasStarted)
+    ),
+    ...condition?.times,
+    isBroken: condition?.kind === "broken",
     mustYield: false,
   };
 }
@@ -154,16 +147,23 @@ function observe(
 const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
   [Step.QUEUED]: (situation) => {
     const { id, record, budget } = situation;
-    const isGranted = budget?.grants.some(({ machine, disruption }) =>
+    const grant = budget?.grants.find(({ machine, disruption }) =>
       machine === id && disruption === record.id
     );
     const waiting = DisruptionReason.WaitingForDisruptionBudget();
-    return findWait(situation) ?? (isGranted ? begin(situation) : { waiting });
+    return findWait(situation) ?? (admits(grant, record.purpose) ? begin(situation) : { waiting });
   },
   [Step.INSPECT]: drain,
   [Step.DRAIN]: drain,
   [Step.READY]: (situation) => {
-    const { record, demands, current } = situation;
+    const { record, demands, current, cordon, nowMs } = situation;
+    if (cordon === "lifted") {
+      return {
+        changes: { ...enter(Step.INSPECT, nowMs), hasStarted: false },
+        waiting: CORDONING,
+        retryAfterMs: 0,
+      };
+    }
     // The earlier operation may have skipped the drain, and a user may have uncordoned the node.
     const added = record.purpose === Purpose.DRAIN && !record.isDrained
       ? demands
@@ -173,22 +173,22 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
   [Step.UNCORDON]: () => ({}),
 };
 
-/** The budget can also stop a machine that has a grant, if another has failed since. */
-function findWait({ id, budget, restoreHold, record }: Situation): Move | undefined {
-  if (restoreHold !== undefined && !record.hasStarted) return { waiting: restoreHold };
+/** A hold also stops a drain, and so does the budget if another machine has failed since. */
+function findWait({ id, budget, holds, record }: Situation): Move | undefined {
   const wait = budget?.waits.find(({ machine }) => machine === id);
-  return wait && {
-    changes: { mustYield: wait.mustYield },
-    waiting: storedReason(wait.reasonCode, wait.reason),
-  };
+  const hold = record.hasStarted
+    ? undefined
+    : findRefusal(asGuarded(record), { ...holds, window: undefined });
+  const waiting = hold ?? (wait && storedReason(wait.reasonCode, wait.reason));
+  return waiting && { changes: { mustYield: wait?.mustYield ?? false }, waiting };
 }
 
 function needsDrain({ record, demands, drainMode, hasNode }: Situation): boolean {
   if (!hasNode || record.hasStarted) return false;
-  if (record.isBroken && record.purpose !== Purpose.DRAIN) return false;
-  return demands.some(({ purpose, ticket }) =>
+  const drains = ({ purpose }: Demand) => applies("drain", asGuarded({ ...record, purpose }));
+  return demands.filter(drains).some(({ ticket, purpose }) =>
     purpose === Purpose.DRAIN ||
-    purpose !== Purpose.REPAIR && drainMode !== "none" &&
+    drainMode !== "none" &&
       (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeTicket(ticket))
   );
 }
@@ -200,8 +200,9 @@ function begin(situation: Situation): Move {
   return { changes: enter(Step.INSPECT, situation.nowMs), waiting: CORDONING, retryAfterMs: 0 };
 }
 
-function skipDrain({ nowMs }: Situation): Move {
-  return { changes: enter(Step.READY, nowMs), retryAfterMs: 0 };
+function skipDrain({ record, nowMs }: Situation): Move {
+  const wasBroken = record.isBroken && record.purpose !== Purpose.REMOVAL;
+  return { changes: { ...enter(Step.READY, nowMs), wasBroken }, retryAfterMs: 0 };
 }
 
 function drain(situation: Situation): Move {
@@ -216,15 +217,18 @@ function drain(situation: Situation): Move {
   }
   const elapsedMs = nowMs - instantMs(record.since);
   const isLate = elapsedMs > settings.drainTimeoutMs;
-  const hasNoApi = !record.hasListedPods && elapsedMs > KUBERNETES_TIMEOUT_MS;
+  // An API that has listed the nodes is there, whatever it refuses afterwards.
+  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS;
   const { onTimeout, withoutApi, advice } = endOfDrain(situation);
   if (isLate && onTimeout === "proceed" || hasNoApi && withoutApi === "proceed") {
     return skipDrain(situation);
   }
+  const remedy = record.hasListedPods
+    ? "add capacity or relax the PodDisruptionBudget"
+    : "fix that error";
   const waiting = isLate
     ? RemovalReason.DrainTimedOut(
-      `the node cannot be drained: ${record.blocker}; add capacity or relax the ` +
-        `PodDisruptionBudget, or ${advice}`,
+      `the node cannot be drained: ${record.blocker}; ${remedy}, or ${advice}`,
     )
     : storedReason(record.blockerCode, `draining the node: ${record.blocker}`);
   return { call, waiting, retryAfterMs: CALL_RETRY_MS };
@@ -234,14 +238,16 @@ type Ending = "block" | "proceed";
 
 /** What a drain does when it times out and when it finds no Kubernetes API, and how to force it. */
 function endOfDrain(
-  { id, record, settings, drainMode, cluster }: Situation,
+  { id, record, settings, drainMode, cluster, hasChecks, evidence }: Situation,
 ): { readonly onTimeout: Ending; readonly withoutApi: Ending; readonly advice: string } {
   const { rebootAnyway } = settings;
   switch (record.purpose) {
     case Purpose.REMOVAL: {
-      const ending = drainMode === "strict" ? "block" : "proceed";
+      // When all control planes leave, the last ones lose the API. The quorum guards any others.
+      const isApiGone = record.isBroken && evidence?.controlPlane !== undefined && !hasChecks;
+      const ending = drainMode === "strict" || hasChecks ? "block" : "proceed";
       const advice = `wipe it with its pods' data with "${sh`batuta ctl machine release ${id}`}"`;
-      return { onTimeout: ending, withoutApi: ending, advice };
+      return { onTimeout: ending, withoutApi: isApiGone ? "proceed" : ending, advice };
     }
     case Purpose.UPGRADE: {
       const isForced = rebootAnyway === "always" || rebootAnyway === cluster?.spec.talosVersion;
@@ -253,10 +259,9 @@ function endOfDrain(
       return { onTimeout: "block", withoutApi: "block", advice };
     }
     default: {
-      // The patch or the reboot may be what brings the API back.
       const onTimeout = rebootAnyway === "always" ? "proceed" : "block";
       const advice = `stop the pods with the annotation "${SETTINGS.rebootAnyway.key}: always"`;
-      return { onTimeout, withoutApi: "proceed", advice };
+      return { onTimeout, withoutApi: drainMode === "strict" ? "block" : "proceed", advice };
     }
   }
 }
@@ -267,13 +272,13 @@ function reboot(situation: Situation): Move {
   const { ticket } = demands.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
   if (ticket === undefined) return {};
   const { RebootInProgress, RebootStalled } = DisruptionReason;
-  if (situation.restoreHold !== undefined) return { waiting: situation.restoreHold };
+  const isReachable = situation.evidence?.live !== undefined;
   const progress = record.reboot?.ticket === ticket ? record.reboot : undefined;
   if (progress === undefined || progress.boot === boot && progress.sent === undefined) {
     if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
       return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
     }
-    if (!situation.isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
+    if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
     const waiting = RebootInProgress("requesting a reboot");
     if (progress === undefined) {
       const tolerated = [...situation.failing ?? []];
@@ -293,14 +298,14 @@ function reboot(situation: Situation): Move {
       retryAfterMs: CALL_RETRY_MS,
     };
   }
-  if (progress.boot === boot && situation.isReady === false && !situation.isReachable) {
+  if (progress.boot === boot && situation.evidence !== undefined && !isReachable) {
     // Some machines keep their WireGuard key, so going down is the only sign of their reboot.
     const waiting = RebootInProgress("the machine is rebooting");
     return { changes: { reboot: { ...progress, boot: "" } }, waiting, retryAfterMs: 0 };
   }
   if (verdict?.isPassed) return { call: "deleteRequest", retryAfterMs: 0 };
   const finding = verdict?.reason ?? "the machine is rebooting";
-  const isLate = nowMs - instantMs(progress.sent ?? record.since) > REBOOT_MS;
+  const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
   return {
     waiting: isLate ? RebootStalled(finding) : RebootInProgress(finding),
     retryAfterMs: isLate ? REQUEUE_MS : HEALTH_POLL_MS,

@@ -18,7 +18,10 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../resources/maintenance/disruption.ts";
-import { planDisruption, type ProcedureFacts } from "./procedure_plan.ts";
+import { planDisruption } from "./procedure_plan.ts";
+import { liveStatus } from "../health/testing.ts";
+import { RolloutReason } from "../../resources/reasons/rollout.ts";
+import type { ProcedureFacts } from "./procedure_facts.ts";
 
 type Fields = Exclude<MessageInitShape<typeof MachineDisruption.schema>, { $typeName: string }>;
 
@@ -38,6 +41,8 @@ const REBOOT = {
     boot: "1",
   }),
 };
+const UNREADY = { evidence: { live: liveStatus(false) } };
+const LOCKED = { holds: { lock: RolloutReason.MachineLocked() } };
 const REBOOTING = { step: Step.READY, reboot: { ticket: "t", boot: "1" } };
 
 function grantOf(disruption: string) {
@@ -52,24 +57,29 @@ function decide(fields: Fields, facts: Partial<ProcedureFacts>): string {
     current: fakeResource(MachineDisruption, "m", {
       id: "d",
       since: ZERO,
-      tickets: ["t"],
+      tickets: [facts.config?.spec.removal ? "removal" : "t"],
       ...fields,
     }),
     cluster: fakeResource(Cluster, "c", {}),
-    config: fakeResource(ClusterMachineConfigStatus, "m", { disruptionTicket: "t" }),
+    config: fakeResource(ClusterMachineConfigStatus, "m", {
+      disruptionTicket: "t",
+      applyingSha256: "a",
+    }),
     setNode: undefined,
     upgrade: undefined,
     taints: undefined,
     slots: undefined,
     request: undefined,
-    restoreHold: undefined,
+    forced: undefined,
+    holds: {},
+    cordon: "kept",
+    hasChecks: false,
     isConnected: true,
     boot: "1",
     settings: settingsOf(),
     drainMode: "strict",
     hasNode: true,
-    isReady: true,
-    isReachable: true,
+    evidence: { live: liveStatus(true) },
     nowMs: 1,
     ...grantOf("d"),
     ...facts,
@@ -83,15 +93,15 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
   "drains before a patch reboots": [{}, {}, /^INSPECT/],
   "does not in basic mode": [{}, BASIC, /^READY/],
   "drains before a requested reboot in basic mode": [{}, { ...BASIC, ...REBOOT }, /^INSPECT/],
-  "drains a machine that has only just become unready": [{}, { isReady: false }, /^INSPECT/],
+  "drains a machine that has only just become unready": [{}, UNREADY, /^INSPECT/],
   "skips the drain of a broken machine": [
     { ...BLOCKED, unreadySince: ZERO },
-    { isReady: false, ...LATE },
+    { ...UNREADY, ...LATE },
     /^READY/,
   ],
   "does not take an unreachable machine for broken": [
     { ...BLOCKED, unreadySince: ZERO },
-    { isReady: false, isReachable: false, ...LATE },
+    { evidence: { live: undefined }, ...LATE },
     /^DRAIN/,
   ],
   "keeps evicting after the timeout": [BLOCKED, LATE, /^DRAIN drain DrainTimedOut/],
@@ -100,14 +110,66 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
     { ...LATE, settings: { ...settingsOf(), rebootAnyway: "always" } },
     /^READY/,
   ],
-  "lets a patch through without a Kubernetes API": [NO_API, { nowMs: 61_000 }, /^READY/],
+  "skips a basic drain without a Kubernetes API": [
+    NO_API,
+    { ...BASIC, ...REBOOT, nowMs: 61_000 },
+    /^READY/,
+  ],
+  "does not skip a strict one": [NO_API, LATE, /^INSPECT inspect/],
+  "does not take a refused cordon for a missing API": [{ step: Step.DRAIN, blocker: "frozen" }, {
+    ...BASIC,
+    ...REBOOT,
+    ...LATE,
+  }, /^DRAIN drain/],
+  "blocks a basic removal in a cluster with health checks": [BLOCKED, {
+    ...REMOVAL,
+    ...LATE,
+    ...BASIC,
+    hasChecks: true,
+  }, /^DRAIN/],
+  "drains a broken machine before its wipe": [{ ...BLOCKED, unreadySince: ZERO }, {
+    ...REMOVAL,
+    ...LATE,
+    ...UNREADY,
+  }, /^DRAIN/],
+  "does not wipe a broken worker for want of an API": [{ ...NO_API, unreadySince: ZERO }, {
+    ...REMOVAL,
+    ...LATE,
+    ...UNREADY,
+  }, /^INSPECT/],
+  "keeps the drain of a removal while the machine is disconnected": [
+    { ...BLOCKED, cordoned: true },
+    { ...REMOVAL, isConnected: false },
+    /^DRAIN/,
+  ],
+  "does not start a removal with the grant of another operation": [{}, REMOVAL, /^QUEUED/],
+  "drains an uncordoned node again": [
+    { step: Step.READY, isDrained: true },
+    { cordon: "lifted" },
+    /^INSPECT/,
+  ],
+  "queues a machine again that has recovered": [
+    { step: Step.READY, wasBroken: true },
+    {},
+    /^QUEUED/,
+  ],
+  "does not queue one that is still broken": [
+    { step: Step.READY, wasBroken: true, unreadySince: ZERO },
+    { ...UNREADY, ...LATE },
+    /^READY/,
+  ],
+  "stops evicting from a locked machine": [BLOCKED, LOCKED, /^DRAIN - MachineLocked/],
+  "uncordons a machine that is locked before its reboot": [{ ...BLOCKED, cordoned: true }, {
+    ...REBOOT,
+    ...LOCKED,
+  }, /^UNCORDON/],
   "blocks a strict removal": [BLOCKED, { ...REMOVAL, ...LATE }, /^DRAIN drain DrainTimedOut/],
   "blocks it without a Kubernetes API": [NO_API, { ...REMOVAL, ...LATE }, /^INSPECT inspect/],
   "lets a basic removal proceed": [BLOCKED, { ...REMOVAL, ...LATE, ...BASIC }, /^READY/],
-  "drains again for a removal that follows a forced reboot": [
-    { step: Step.READY },
+  "queues again for a removal that follows another operation": [
+    { step: Step.READY, tickets: ["t"] },
     REMOVAL,
-    /^INSPECT/,
+    /^QUEUED/,
   ],
   "stops clearing operations before it uncordons": [
     { step: Step.READY, cordoned: true },

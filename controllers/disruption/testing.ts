@@ -6,6 +6,9 @@ import type { Controller } from "../../cosi/controller.ts";
 import { clusterDisruptionsController } from "./cluster_disruptions.ts";
 import type { DrainPort } from "./drain.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
+import type { FinalCheck } from "./final_check.ts";
+import type { Reason } from "../../base/reason.ts";
+import { clear } from "./guards.ts";
 
 /** Kubernetes calls for a cluster without nodes. */
 export const NOTHING_TO_DRAIN: DrainPort = {
@@ -28,4 +31,13 @@ export function disruptionControllers(
 ): Controller[] {
   const ports = { ...others, teardown, kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes } };
   return [clusterDisruptionsController(ports), machineDisruptionController(ports)];
+}
+
+/** A final check in which only this refusal, or the quorum of a removal, holds the call. */
+export function fakeFinalCheck(refusal?: Reason): FinalCheck {
+  return {
+    refusal,
+    clear: (target, _signal, quorum) =>
+      Promise.try(() => clear(target, { operation: "release" }, { quorum: refusal ?? quorum })),
+  };
 }

@@ -21,7 +21,8 @@ import {
 import type { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
-import { isMemberAt, memberHex, type Survey, whyIndispensable } from "./survey.ts";
+import { isMemberAt, memberHex, type Survey } from "./survey.ts";
+import { findQuorumRisk } from "./quorum.ts";
 
 /** A control plane of the cluster, including one that is being removed. */
 export interface AuditedMachine {
@@ -138,7 +139,8 @@ function entryOf(
     entry.machine = before.machine;
     entry.machineSince = before.machineSince;
   }
-  const blocker = whyNotProven(member, entry, machines) ?? whyIndispensable(survey, member) ??
+  const blocker = whyNotProven(member, entry, machines) ??
+    findQuorumRisk(survey, { removes: member })?.message ??
     lock;
   if (blocker !== undefined) return { ...entry, reason: `it is not removed, because ${blocker}` };
   const straySince = before?.straySince ?? timestampFromMs(nowMs);

@@ -22,7 +22,6 @@ import {
 import type { Plan } from "../../cosi/plan.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { formatIp } from "../../lang/ip.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
@@ -31,28 +30,25 @@ import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../resources/maintenance/hold.ts";
 import { TalosNodeAddress } from "../../resources/talos_cache/network.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { clusterLockOf } from "../rollout/slot_state.ts";
-import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { OTHER_TARGETS } from "../talos/target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
 import { withEtcdMutex } from "./mutex.ts";
-import { findVoter, memberName, surveyEtcd, type SurveyPort, whyIndispensable } from "./survey.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { findVoter, listConnected, memberName, surveyEtcd, type SurveyPort } from "./survey.ts";
+import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { HOLD_INPUTS, type Holds, readHolds } from "../disruption/holds.ts";
+import { findQuorumRisk } from "./quorum.ts";
+import { clear, findRefusal } from "../disruption/guards.ts";
 
 /** The inputs that are read only for control plane machine sets. */
 const AUDITED = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
   identities: many(ClusterMachineIdentity, LABEL_MACHINE_SET),
   health: unread(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
-  cluster: parent(Cluster, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
-  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
+  holds: unread(group(HOLD_INPUTS)),
   current: one(EtcdRoster),
 };
 
@@ -90,7 +86,7 @@ export function etcdRosterController(ports: AuditPorts): Controller {
       withEtcdMutex(
         ports.talos,
         clusterOf(set),
-        () => removeOrphanedMember(ports, stray, facts.audit?.targets ?? [], signal),
+        async () => facts.audit && await removeOrphanedMember(ports, stray, facts.audit, signal),
       ),
   });
 }
@@ -99,34 +95,30 @@ function clusterOf({ metadata }: Resource<typeof MachineSet>): string {
   return metadata.labels[LABEL_CLUSTER] ?? "";
 }
 
+interface Audit extends AuditFacts {
+  readonly targets: readonly TalosTarget[];
+  readonly holds: () => Promise<Holds>;
+}
+
 async function gatherAudit(
   set: Resource<typeof MachineSet>,
   reader: ReaderOf<typeof INPUTS>,
   { talos, clock }: AuditPorts,
   signal: AbortSignal,
-): Promise<AuditFacts & { readonly targets: readonly TalosTarget[] }> {
-  const targets: TalosTarget[] = [];
+): Promise<Audit> {
   const labels = { [LABEL_MACHINE_SET]: set.metadata.id };
-  for (const { metadata: { id } } of await reader.list(ClusterMachine, { labels })) {
-    const machine = await reader.find(Machine, id);
-    if (machine?.spec.connected === true) targets.push(await findTarget(machine, reader));
-  }
+  const targets = await listConnected(await reader.list(ClusterMachine, { labels }), reader);
   const survey = await surveyEtcd(talos, targets, signal).catch(formatError);
   // Read the machines after the members, so that the machine of every listed member is included.
-  const { machines, identities, cluster, maintenance, recovery, current } = await readInputs(
-    AUDITED,
-    set,
-    reader,
-  );
-  const nowMs = clock.nowMs();
-  const hold = findHold(maintenance?.spec, nowMs);
+  const { machines, identities, current } = await readInputs(AUDITED, set, reader);
+  const holds = () => readHolds(set, DisruptionPurpose.REMOVAL, reader, clock.nowMs());
   return {
     targets,
     survey,
     current,
-    nowMs,
-    lock: (clusterLockOf(cluster?.metadata) ?? recoveryLockOf(recovery) ??
-      (hold?.kind === "pause" ? hold.blocker : undefined))?.message,
+    holds,
+    nowMs: clock.nowMs(),
+    lock: findRefusal({ operation: "removeOrphan" }, await holds())?.message,
     machines: await Promise.all(
       machines.map(async ({ metadata: { id, created } }): Promise<AuditedMachine> => {
         const { etcdMemberId = 0n, nodename = "", nodeIps = [] } = identities.find(({ metadata }) =>
@@ -160,21 +152,21 @@ async function addressesOf(id: string, reader: ReaderOf<typeof INPUTS>): Promise
 async function removeOrphanedMember(
   { talos }: AuditPorts,
   stray: EtcdMember,
-  targets: readonly TalosTarget[],
+  { targets, holds }: Audit,
   signal: AbortSignal,
 ): Promise<void> {
   const survey = await surveyEtcd(talos, targets, signal);
   const member = survey.members.find(({ id }) => id === stray.id);
   if (member === undefined) return;
-  const blocker = survey.alive.has(member.id)
-    ? "a machine runs it"
-    : whyIndispensable(survey, member);
   const voter = findVoter(survey, member);
-  if (blocker !== undefined || voter === undefined) {
+  if (survey.alive.has(member.id) || voter === undefined) {
     throw new CodedError(
       "unavailable",
-      `Cannot remove member ${memberName(member)} of etcd: ${blocker ?? "no other member votes"}`,
+      `Cannot remove member ${memberName(member)} of etcd: a machine runs it`,
     );
   }
-  await talos.etcdRemoveMember(voter, member.id, { signal });
+  const refusals = { ...await holds(), quorum: findQuorumRisk(survey, { removes: member }) };
+  await talos.etcdRemoveMember(clear(voter, { operation: "removeOrphan" }, refusals), member.id, {
+    signal,
+  });
 }

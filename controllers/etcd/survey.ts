@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads the current members of etcd, and checks whether quorum survives the removal of one member.
+ * Reads the current members of etcd.
  *
  * @module
  */
@@ -10,7 +10,9 @@ import { CodedError } from "../../base/errors.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { isQuorum } from "./quorum.ts";
+import { findTarget, type OTHER_TARGETS } from "../talos/target.ts";
+import type { Identified, ReaderOf } from "../../cosi/inputs.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 
 /** The read-only etcd calls. */
 export type SurveyPort = Pick<TalosApi, "etcdMembers" | "etcdStatus">;
@@ -20,6 +22,8 @@ export interface Survey {
   readonly members: readonly EtcdMember[];
   /** The members that answered and see a leader, with the machine that runs each. */
   readonly alive: ReadonlyMap<bigint, TalosTarget>;
+  /** Those of them that report an alarm. */
+  readonly alarmed?: readonly bigint[];
 }
 
 /**
@@ -46,39 +50,36 @@ export async function surveyEtcd(
     const members = await talos.etcdMembers(target, { signal }).catch(failed);
     if (members === undefined || members.length === 0) continue;
     const listed = answers.filter(({ memberId }) => members.some(({ id }) => id === memberId));
-    return { members, alive: new Map(listed.map(({ memberId, target }) => [memberId, target])) };
+    const alarmed = listed.filter(({ errors }) => errors.length > 0).map(({ memberId }) =>
+      memberId
+    );
+    return {
+      members,
+      alive: new Map(listed.map(({ memberId, target }) => [memberId, target])),
+      alarmed,
+    };
   }
   throw new CodedError("unavailable", "No reachable etcd member has a quorum", { cause });
 }
 
-/**
- * Why a member must not be removed; absent if the remaining voting members keep quorum.
- *
- * @param away Machines that are reachable but may reboot at any moment.
- */
-export function whyIndispensable(
-  { members, alive }: Survey,
-  member: EtcdMember,
-  away: readonly string[] = [],
-): string | undefined {
-  if (member.isLearner) return undefined;
-  // Removing a dead member never reduces availability.
-  const isAlive = alive.has(member.id);
-  if (isAlive && members.some(({ id, isLearner }) => isLearner && alive.has(id))) {
-    return "a new member is still catching up and has no vote yet";
+/** Like {@linkcode surveyEtcd}, but `undefined` if no reachable member has quorum. */
+export function trySurveyEtcd(
+  ...request: Parameters<typeof surveyEtcd>
+): Promise<Survey | undefined> {
+  return surveyEtcd(...request).catch(() => void request[2].throwIfAborted());
+}
+
+/** The targets of those machines that are connected. */
+export async function listConnected(
+  machines: readonly Identified[],
+  reader: ReaderOf<{ targets: typeof OTHER_TARGETS }>,
+): Promise<TalosTarget[]> {
+  const targets: TalosTarget[] = [];
+  for (const { metadata } of machines) {
+    const machine = await reader.find(Machine, metadata.id);
+    if (machine?.spec.connected === true) targets.push(await findTarget(machine, reader));
   }
-  const rest = members.filter(({ id, isLearner }) => id !== member.id && !isLearner);
-  const missing = rest.filter(({ id }) => {
-    const machine = alive.get(id)?.machineId;
-    return machine === undefined || isAlive && away.includes(machine);
-  });
-  if (isQuorum(rest.length - missing.length, rest.length)) return undefined;
-  if (rest.length === 0) return "it is the last voting member";
-  return `only ${
-    rest.length - missing.length
-  } of the ${rest.length} remaining members would be available, which is no quorum; unavailable: ${
-    missing.map(memberName).join(", ")
-  }`;
+  return targets;
 }
 
 /** A machine with a voting member, through which another member can be removed. */

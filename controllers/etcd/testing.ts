@@ -26,7 +26,10 @@ export function fakeMember(word: string): EtcdMember {
   };
 }
 
-/** Creates a fake etcd from a member list such as `a b! c+`: `!` is down, `+` is a learner. */
+/**
+ * Creates a fake etcd from a member list such as `a b! c+`: `!` is down, `+` is a learner, `?` sees
+ * no leader, and `*` has an alarm.
+ */
 export function fakeEtcd(text: string) {
   let words = text.split(" ");
   const own = ({ machineId }: TalosTarget): Promise<EtcdMember> => {
@@ -41,7 +44,13 @@ export function fakeEtcd(text: string) {
     left: () => words.join(" "),
     etcdStatus: async (target: TalosTarget) => {
       const { id, isLearner } = await own(target);
-      return { memberId: id, leader: 1n, isLearner, errors: [] };
+      const has = (mark: string) => words.includes(target.machineId + mark);
+      return {
+        memberId: id,
+        leader: has("?") ? 0n : 1n,
+        isLearner,
+        errors: has("*") ? ["NOSPACE"] : [],
+      };
     },
     etcdMembers: (target: TalosTarget) => own(target).then(() => words.map(fakeMember)),
     etcdLeave: (target: TalosTarget) => own(target).then(({ id }) => remove(id)),

@@ -12,6 +12,9 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { LiveStatus } from "../talos/live_status.ts";
+import { create } from "@bufbuild/protobuf";
 
 /** A healthy kubelet, and on a control plane a ready API server. */
 export function fakeComponents(isControlPlane: boolean): MachineComponents {
@@ -34,10 +37,14 @@ export const HEALTHY_TALOS: Pick<TalosApi, "readComponents" | "probeDns"> = {
 };
 
 /** Kubernetes calls for the same machines, which register no Node. */
-export const HEALTHY_KUBERNETES: EvidencePorts["kubernetes"] = {
-  health: () => Promise.resolve({ isReady: true, reason: "" }),
-  readNodeEvidence: () => Promise.resolve({ ready: "", reason: "", renewTime: "", pods: {} }),
-};
+export const HEALTHY_KUBERNETES:
+  & EvidencePorts["kubernetes"]
+  & Pick<KubernetesApi, "list" | "listNodes"> = {
+    list: () => Promise.resolve([]),
+    listNodes: () => Promise.resolve([]),
+    health: () => Promise.resolve({ isReady: true, reason: "" }),
+    readNodeEvidence: () => Promise.resolve({ ready: "", reason: "", renewTime: "", pods: {} }),
+  };
 
 /** Stores a connected machine that Talos reports as running and ready. */
 export async function createRunningMachine(harness: Harness, id: string): Promise<void> {
@@ -48,4 +55,10 @@ export async function createRunningMachine(harness: Harness, id: string): Promis
   await harness.create(TalosMachineStatus, `${id}/machine`, spec, {
     labels: { [LABEL_CACHED_MACHINE]: id },
   });
+}
+
+/** The status of a running machine. */
+export function liveStatus(ready: boolean, reason = "kubelet not healthy"): LiveStatus {
+  const status = { ready, unmetConditions: ready ? [] : [{ name: "services", reason }] };
+  return create(TalosMachineStatus.schema, { stage: Stage.MACHINE_STAGE_RUNNING, status });
 }

@@ -14,7 +14,9 @@ function disk(name: string, serial: string, isSystemDisk = false): MachineDisk {
 Deno.test("locateDataDisks() follows a renamed disk, and never takes another in its place", () => {
   const wanted = [identifyDisk(disk("sdb", "B"))];
   deepStrictEqual(locateDataDisks(wanted, [disk("sdb", "C"), disk("sdc", "B")]), ["/dev/sdc"]);
-  for (const present of [disk("sdb", "C"), disk("sdb", "B", true)]) {
+  const larger = disk("sdb", "B");
+  larger.spec.size = 2n;
+  for (const present of [disk("sdb", "C"), disk("sdb", "B", true), larger]) {
     throws(() => locateDataDisks(wanted, [present]), /was \/dev\/sdb .* is missing/);
   }
   throws(() => locateDataDisks([identifyDisk(disk("vdb", ""))], [disk("vdc", "")]), /missing/);

@@ -13,6 +13,8 @@ import { setCordoned } from "../disruption/drain.ts";
 import { locateDataDisks } from "./data_disks.ts";
 import { leaveEtcd } from "./leave_etcd.ts";
 import type { RemovalAction } from "./removal_facts.ts";
+import { BlockedError } from "../../cosi/plan.ts";
+import type { FinalCheck } from "../disruption/final_check.ts";
 
 /** The Talos and Kubernetes calls that a removal needs. */
 export interface RemovalPorts {
@@ -32,7 +34,7 @@ export interface RemovalPorts {
 /** Runs one action of the removal. Every action is idempotent. */
 export async function leaveCluster(
   { talos, kubernetes }: RemovalPorts,
-  action: RemovalAction,
+  action: RemovalAction & { readonly check: FinalCheck },
   signal: AbortSignal,
 ): Promise<void> {
   switch (action.kind) {
@@ -55,16 +57,20 @@ export async function leaveCluster(
 
 async function resetMachine(
   talos: RemovalPorts["talos"],
-  { target, powersOff = false, dataDisks }: RemovalAction & { readonly kind: "reset" },
+  { target, powersOff = false, dataDisks, check }: RemovalAction & {
+    kind: "reset";
+    check: FinalCheck;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   try {
     const userDisks = dataDisks &&
       locateDataDisks(dataDisks, await talos.readDisks(target, { signal }));
-    await talos.reset(target, false, { signal, powersOff, ...userDisks && { userDisks } });
+    const cleared = await check.clear(target, signal);
+    await talos.reset(cleared, false, { signal, powersOff, ...userDisks && { userDisks } });
   } catch (cause) {
     const code = codeOf(cause);
-    if (code === undefined || signal.aborted) throw cause;
+    if (code === undefined || signal.aborted || cause instanceof BlockedError) throw cause;
     throw new CodedError(code, `Cannot reset the machine (${forceRemoveAdvice(target)})`, {
       cause,
     });

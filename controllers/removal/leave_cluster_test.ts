@@ -3,6 +3,7 @@
 import { rejects } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 const TARGET = { machineId: "m", address: "fdae::2", boot: "boot-1" };
 const { signal } = new AbortController();
@@ -26,7 +27,7 @@ function createPorts(config?: string) {
 }
 
 Deno.test("leaveCluster() distinguishes an unconfigured machine from a just configured one", async () => {
-  const check = { kind: "check", target: TARGET } as const;
+  const check = { kind: "check", target: TARGET, check: fakeFinalCheck() } as const;
   await leaveCluster(createPorts().ports, check, signal);
   // A machine in maintenance mode may have documents that give it no cluster role.
   const partial = "apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: tcp://[fdae::1]:8092\n";
@@ -47,7 +48,7 @@ Deno.test("leaveCluster() advises a force-remove in each step without a timeout"
     otherMemberIds: [],
   };
   for (const kind of ["leaveEtcd", "reset", "check"] as const) {
-    const action = { kind, target: TARGET, etcd };
+    const action = { kind, target: TARGET, check: fakeFinalCheck(), etcd };
     await rejects(leaveCluster(ports, action, signal), /batuta ctl machine release/, kind);
   }
 });

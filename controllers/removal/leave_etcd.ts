@@ -16,18 +16,15 @@ import { RemovalReason } from "../../resources/reasons/removal.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { listUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
-import {
-  findVoter,
-  isMemberAt,
-  memberName,
-  surveyEtcd,
-  type SurveyPort,
-  whyIndispensable,
-} from "../etcd/survey.ts";
+import { findVoter, isMemberAt, memberName, surveyEtcd, type SurveyPort } from "../etcd/survey.ts";
 import type { EtcdMembership, LeaveEtcd } from "./removal_facts.ts";
+import { findQuorumRisk } from "../etcd/quorum.ts";
+import type { FinalCheck } from "../disruption/final_check.ts";
 
 /** The Talos calls that remove an etcd member. */
 export type EtcdPort = SurveyPort & Pick<TalosApi, "etcdLeave" | "etcdRemoveMember">;
+
+type Departure = Omit<LeaveEtcd, "kind"> & { readonly check: FinalCheck };
 
 const ADVICE =
   "if this persists, bring the other control planes back, or force-remove the machine with " +
@@ -36,7 +33,7 @@ const ADVICE =
 /** Lets the member leave by itself, or removes it through another control plane. */
 export async function leaveEtcd(
   talos: EtcdPort,
-  action: Omit<LeaveEtcd, "kind">,
+  action: Departure,
   signal: AbortSignal,
 ): Promise<void> {
   try {
@@ -52,7 +49,7 @@ export async function leaveEtcd(
 
 async function removeMember(
   talos: EtcdPort,
-  { target, etcd }: Omit<LeaveEtcd, "kind">,
+  { target, etcd, check }: Departure,
   signal: AbortSignal,
   isGentle = true,
 ): Promise<void> {
@@ -66,22 +63,22 @@ async function removeMember(
   const otherMemberIds = [...etcd.otherMemberIds, ...survey.alive.keys()];
   const member = own ?? memberOf(survey.members, { ...etcd, otherMemberIds });
   if (member === undefined) return;
-  const blocker = whyIndispensable(survey, member, [...announced, ...await etcd.findAway()]);
+  const risk = findQuorumRisk(survey, { removes: member }, [
+    ...announced,
+    ...await etcd.findAway(),
+  ]);
   const voter = findVoter(survey, member);
-  if (blocker !== undefined || voter === undefined) {
-    throw new CodedError(
-      "failedPrecondition",
-      `the removal is blocked because etcd needs this member: ${
-        blocker ?? "there is no other voting member"
-      }`,
-    );
+  if (voter === undefined) {
+    throw new CodedError("failedPrecondition", "it is the last voting member");
   }
   if (target === undefined || own === undefined || own.isLearner || !isGentle) {
-    return await talos.etcdRemoveMember(voter, member.id, { signal });
+    return await talos.etcdRemoveMember(await check.clear(voter, signal, risk), member.id, {
+      signal,
+    });
   }
   // The member may have left although the reply was lost, or be too unhealthy to leave.
-  await talos.etcdLeave(target, { signal }).catch(() =>
-    removeMember(talos, { target, etcd }, signal, false)
+  await talos.etcdLeave(await check.clear(target, signal, risk), { signal }).catch(() =>
+    removeMember(talos, { target, etcd, check }, signal, false)
   );
 }
 

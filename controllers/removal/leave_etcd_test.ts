@@ -6,6 +6,7 @@ import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { fakeEtcd, fakeMember, fakeTarget } from "../etcd/testing.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";
 import type { EtcdMembership } from "./removal_facts.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 function member(id: bigint, hostname: string, host: string): EtcdMember {
   return { id, hostname, isLearner: false, peerUrls: [`https://${host}:2380`] };
@@ -67,7 +68,11 @@ function leave(talos: EtcdPort, id: string, away: readonly string[] = []): Promi
     peers,
     findAway: () => Promise.resolve(away),
   };
-  return leaveEtcd(talos, { target: fakeTarget(id), etcd }, new AbortController().signal).then(
+  return leaveEtcd(
+    talos,
+    { target: fakeTarget(id), etcd, check: fakeFinalCheck() },
+    new AbortController().signal,
+  ).then(
     () => "",
     formatError,
   );

@@ -2,12 +2,19 @@
 
 /** The inputs and actions of removing a machine from its cluster. @module */
 
-import type { Clock } from "../../base/clock.ts";
-import { held, lookup, one, parent, quiet, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import {
+  held,
+  lookup,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import type { DataDisk, MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
-import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { type DataDisk, DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { type MachineRemoval, RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -30,32 +37,39 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../resources/maintenance/disruption.ts";
-import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { listActiveSlots } from "../disruption/clearance.ts";
+import { KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
+import { listActiveSlots, REMOVAL_TICKET } from "../disruption/clearance.ts";
 import { isRequestFor } from "../disruption/demands.ts";
-import type { NodeReference } from "../disruption/drain.ts";
 import { OBSERVED } from "../talos/observed.ts";
-import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
-import type { Reason } from "../../base/reason.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../resources/maintenance/hold.ts";
-import { clusterLockOf } from "../rollout/slot_state.ts";
+import { OTHER_TARGETS } from "../talos/target.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheck,
+  type FinalCheckContext,
+  type Intent,
+  runFinalCheck,
+  UNCHECKED,
+} from "../disruption/final_check.ts";
+import { findMachineNode, type MachineNode } from "../disruption/machine_node.ts";
+import { HAS_HEALTH_CHECKS } from "../disruption/policy.ts";
+import { listConnected } from "../etcd/survey.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
-  disruption: one(MachineDisruption),
+  disruption: unread(one(MachineDisruption)),
   request: quiet(one(DisruptionRequest)),
   ofSet: lookup(MachineSetSlots, MachineSetNode, ClusterDisruptions),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
-  policy: lookup(RiskPolicy, ClusterMaintenance),
+  policy: lookup(RiskPolicy),
+  hasChecks: HAS_HEALTH_CHECKS,
+  finalCheck: FINAL_CHECK_SOURCES,
   // The etcd member ID and the node name are needed until the removal ends.
   identity: held(ClusterMachineIdentity),
   session: one(TalosSessionStatus),
@@ -87,10 +101,10 @@ export interface RemovalFacts {
   /** The control plane on which etcd may have been bootstrapped, until that is confirmed. */
   readonly starter?: string | undefined;
   /** Absent if the machine has no node, or the cluster has no Kubernetes endpoint. */
-  readonly node: LeavingNode | undefined;
-  readonly disruption: MachineDisruptionSpec | undefined;
-  /** A lock or a pause. */
-  readonly refusal?: Reason | undefined;
+  readonly node: MachineNode | undefined;
+  /** The check of the next destructive call: leaving etcd, or the reset. */
+  readonly check: FinalCheck;
+  readonly hasChecks?: boolean;
   /** The disks that a user has asked to wipe too. */
   readonly dataDisks?: readonly DataDisk[];
 }
@@ -110,15 +124,9 @@ export interface EtcdMembership {
   readonly otherMemberIds: readonly bigint[];
 }
 
-/** The node of a machine that is being removed. */
-export interface LeavingNode extends NodeReference {
-  /** A remaining machine, such as a replacement, has the same node name and now owns the Node. */
-  readonly isShared?: boolean;
-}
-
 /** One action of a removal. */
 export type RemovalAction =
-  | { readonly kind: "uncordon"; readonly node: LeavingNode }
+  | { readonly kind: "uncordon"; readonly node: MachineNode }
   | LeaveEtcd
   | {
     readonly kind: "reset";
@@ -130,7 +138,7 @@ export type RemovalAction =
   }
   /** Checks that a machine in maintenance mode has not just received a configuration. */
   | { readonly kind: "check"; readonly target: TalosTarget }
-  | { readonly kind: "removeNode"; readonly node: LeavingNode };
+  | { readonly kind: "removeNode"; readonly node: MachineNode };
 
 /** Removes a member from etcd. */
 export interface LeaveEtcd {
@@ -145,41 +153,46 @@ export interface LeaveEtcd {
 /** Reads the inputs of a removal. */
 export async function gatherRemovalFacts(
   machine: Resource<typeof ClusterMachine>,
-  { current, boot }: {
+  { current, boot, target }: {
+    readonly target: TalosTarget | undefined;
     readonly current: Resource<typeof ClusterMachineConfigStatus> | undefined;
     readonly boot: string;
   },
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
-  clock: Pick<Clock, "nowMs">,
+  { ports, signal }: Omit<FinalCheckContext, "reader">,
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, set, session, identity, disruption, request, isObserved } =
+  const { forced, cluster, set, session, identity, hasChecks, request, isObserved } =
     await readInputs(
       REMOVAL_INPUTS,
       machine,
       reader,
     );
-  const nodename = identity?.spec.nodename ?? "";
-  const target = await findKubernetesTarget(clusterId, reader);
   const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
     LABEL_CONTROL_PLANE_ROLE in labels && set?.metadata.phase === "tearingDown";
-  const step = current?.spec.removal?.step;
+  const step = current?.spec.removal?.step ?? RemovalStep.NONE;
   // Once the last control planes are being reset, no API server remains to delete their Nodes.
   const isApiLost = LABEL_CONTROL_PLANE_ROLE in labels &&
     (step === RemovalStep.RESET || step === RemovalStep.NODE) &&
     await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader);
-  const node = target === undefined || nodename === "" || isApiLost ? undefined : {
-    cluster: target,
-    name: nodename,
-    isShared: !isClusterLeaving && await isNameKept(nodename, clusterId, reader),
-  };
-  const maintenance = await reader.find(ClusterMaintenance, clusterId);
-  const hold = findMachineHold(maintenance?.spec, machine.metadata.id, clock.nowMs());
+  const node = isApiLost ? undefined : await findMachineNode(machine, reader);
+  const membership = LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
+    ? await findMembership(clusterId, identity, machine, reader)
+    : NO_ETCD;
+  const intent = nextIntent(current?.spec.removal, {
+    // Without its Machine, nothing can drain or wipe it.
+    isForced: forced !== undefined || target === undefined,
+    isClusterLeaving,
+    node,
+    ...membership,
+  });
   return {
-    refusal: clusterLockOf(cluster?.metadata) ??
-      (hold?.kind === "pause" ? hold.blocker : undefined),
-    nowMs: clock.nowMs(),
+    check: step > RemovalStep.RESET
+      ? UNCHECKED
+      : await runFinalCheck(machine, intent, { ports, reader, signal }),
+    hasChecks,
+    nowMs: ports.clock.nowMs(),
     isObserved,
     isForced: forced !== undefined,
     isDetached: cluster === undefined
@@ -189,27 +202,27 @@ export async function gatherRemovalFacts(
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.spec.boot === boot,
     sessionError: session?.spec.lastError ?? "",
-    ...LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
-      ? await findMembership(clusterId, identity, machine, reader)
-      : NO_ETCD,
+    ...membership,
     node,
-    disruption: disruption?.spec,
     dataDisks: request && isRequestFor(machine, request) ? request.spec.dataDisks : [],
   };
 }
 
-/** Whether a machine that stays in the cluster has this node name. */
-async function isNameKept(
-  nodename: string,
-  cluster: string,
-  reader: Reader<typeof ClusterMachine | typeof ClusterMachineIdentity>,
-): Promise<boolean> {
-  const labels = { [LABEL_CLUSTER]: cluster };
-  for (const { metadata, spec } of await reader.list(ClusterMachineIdentity, { labels })) {
-    if (spec.nodename !== nodename) continue;
-    if ((await reader.find(ClusterMachine, metadata.id))?.metadata.phase === "running") return true;
-  }
-  return false;
+/** The row of the guard table for the next call. A machine that has accepted a reset is drained. */
+function nextIntent(
+  progress: MachineRemoval | undefined,
+  { isForced, isClusterLeaving, etcd, node }: Pick<
+    RemovalFacts,
+    "isForced" | "isClusterLeaving" | "etcd" | "node"
+  >,
+): Intent {
+  const { step = RemovalStep.NONE, resetAt } = progress ?? {};
+  const next = etcd !== undefined && step < RemovalStep.RESET ? "leaveEtcd" : "wipe";
+  return {
+    operation: isClusterLeaving ? "deleteCluster" : isForced ? "release" : next,
+    purpose: DisruptionPurpose.REMOVAL,
+    ticket: node === undefined || resetAt !== undefined ? undefined : REMOVAL_TICKET,
+  };
 }
 
 const NO_ETCD = { etcd: undefined };
@@ -234,16 +247,13 @@ async function findMembership(
       starter: planes.find(({ metadata }) => metadata.id === chosen)?.metadata.id,
     };
   }
-  const others = planes.map(({ metadata }) => metadata.id).filter((other) => other !== id);
-  const peers: TalosTarget[] = [];
-  const otherMemberIds: bigint[] = [];
-  for (const other of others) {
-    const machine = await reader.find(Machine, other);
-    if (machine?.spec.connected === true) peers.push(await findTarget(machine, reader));
-    otherMemberIds.push(
-      (await reader.find(ClusterMachineIdentity, other))?.spec.etcdMemberId ?? 0n,
-    );
-  }
+  const others = planes.filter(({ metadata }) => metadata.id !== id);
+  const peers = await listConnected(others, reader);
+  const otherMemberIds = await Promise.all(
+    others.map(async ({ metadata }) =>
+      (await reader.find(ClusterMachineIdentity, metadata.id))?.spec.etcdMemberId ?? 0n
+    ),
+  );
   const etcd: EtcdMembership = {
     cluster,
     findAway: async () => (await listActiveSlots(labels, reader)).map(({ machine }) => machine),

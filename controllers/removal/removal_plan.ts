@@ -26,46 +26,57 @@ import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts"
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
-import { findWipeWait } from "./drain_step.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
-import { DONE, type Outcome, type Situation } from "./step.ts";
 import { describeForceRemoval, OPERATOR_TIMEOUT_MS, withTimeoutNotice } from "../etcd/overdue.ts";
+import {
+  AWAY_MS,
+  CALL_IGNORED_MS,
+  CLEAN_UP_MS,
+  FORCED_RESET_MS,
+  NO_RESET_MS,
+  SESSION_MS,
+  TAKES_EFFECT_MS,
+} from "../disruption/timers.ts";
+import type { Reason } from "../../base/reason.ts";
+import { FINAL_CHECK_POLL_MS } from "../disruption/final_check.ts";
+
+/** The result of a step. */
+type Outcome =
+  | { readonly kind: "done" }
+  /** The removal continues without a reset. */
+  | { readonly kind: "letGo" }
+  | { readonly kind: "wait"; readonly waiting: Reason }
+  | {
+    readonly kind: "act";
+    readonly action: RemovalAction;
+    readonly waiting: Reason;
+    /** Written once the action has succeeded. */
+    readonly progress?: Partial<MachineRemoval>;
+    /** The step ends when the action succeeds. */
+    readonly endsStep?: true;
+  };
+
+/** The inputs of a step. */
+interface Situation {
+  readonly facts: ConfigStatusFacts;
+  readonly removal: RemovalFacts;
+  readonly current: Resource<typeof ClusterMachineConfigStatus>;
+  readonly progress: MachineRemoval;
+  /** The time since the step started. */
+  readonly elapsedMs: number;
+}
+
+/** The step has nothing more to do. */
+const DONE: Outcome = { kind: "done" };
 
 /** The requeue interval, in ms; a watch event usually comes first. */
 const REQUEUE_MS = 10_000;
-
-/** If the Node cannot be deleted within this time, it is left in Kubernetes. */
-const REMOVE_NODE_MS = 3 * 60_000;
-
-/** How long a forced removal tries to remove the etcd member. */
-const FORCED_ETCD_MS = 3 * 60_000;
-
-/** How long a forced removal tries to reset a connected machine. */
-const FORCED_RESET_MS = 30_000;
-
-/** A machine leaves maintenance mode within this time after it receives its configuration. */
-const TAKES_EFFECT_MS = 30_000;
-
-/**
- * A reset is requested again if the machine still runs after this time, in ms. Talos accepts the
- * request before it knows whether it can reset.
- */
-const RESET_BEGINS_MS = 60_000;
-
-/** After this time without a session the reset is attempted anyway, in ms. */
-const SESSION_MS = 60_000;
-
-/** A reset that takes longer, including all retries, is reported as timed out. */
-const RESET_MS = 10 * 60_000;
 
 /**
  * The reset in this boot powers the machine off. One that keeps returning with a configuration loads
  * it from user data, and would join its cluster again at every boot.
  */
 const LAST_RESET_BOOT = 3;
-
-/** After this many days the removal finishes without a reset, which leaves the keys on the disk. */
-const WIPE_DAYS = 7;
 
 const { RemovalBlocked, RemovalTimedOut, RemovingMachine } = RemovalReason;
 const RESETTING = RemovingMachine("the machine is being reset");
@@ -110,7 +121,13 @@ export function planRemoval(
     const { waiting } = outcome;
     // The step's start time is stored before any call that may fail.
     if (progress.step !== step) return { ...store({ step, since }), waiting, retryAfterMs: 0 };
-    if (outcome.kind === "wait") return { ...keep, waiting, retryAfterMs: REQUEUE_MS };
+    if (outcome.kind === "wait") {
+      return {
+        ...keep,
+        waiting,
+        retryAfterMs: removal.check.refusal ? FINAL_CHECK_POLL_MS : REQUEUE_MS,
+      };
+    }
     return {
       ...store({ ...outcome.progress, ...outcome.endsStep && { step: step + 1, since } }),
       action: outcome.action,
@@ -133,14 +150,29 @@ function isReconnecting(removal: RemovalFacts): boolean {
 
 /** Waits until the machine may be wiped. Nothing irreversible happens in this step. */
 function drainStep(situation: Situation): Outcome {
-  const { facts, removal, elapsedMs } = situation;
-  if (facts.target === undefined || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return DONE;
-  const waiting = findWipeWait(situation);
-  if (waiting === undefined) return DONE;
-  if (facts.isConnected) return { kind: "wait", waiting };
+  const { facts, removal: { check: { refusal }, etcd, node, isForced, isClusterLeaving } } =
+    situation;
+  if (isForced || isClusterLeaving || facts.target === undefined) return DONE;
+  if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE && etcd === undefined) return DONE;
+  if (facts.isConnected) return unlessRefused(DONE, situation);
   // A dead member must leave etcd before its successor can join.
-  if (removal.etcd !== undefined && removal.refusal === undefined) return DONE;
-  return elapsedMs > WIPE_DAYS * 86_400_000 ? { kind: "letGo" } : waitForConnection(situation);
+  if (refusal === undefined && (etcd !== undefined || node === undefined)) return DONE;
+  if (etcd !== undefined && refusal?.severity !== "progress") return unlessRefused(DONE, situation);
+  return etcd === undefined && isResetAbandoned(situation)
+    ? { kind: "letGo" }
+    : waitForConnection(situation);
+}
+
+/** A stored step is no permission, so each destructive call follows a new check. */
+function unlessRefused(outcome: Outcome, { removal: { check: { refusal } } }: Situation): Outcome {
+  return refusal === undefined || outcome.kind === "wait"
+    ? outcome
+    : { kind: "wait", waiting: refusal };
+}
+
+/** A provider may destroy a machine that has left, so with health checks only a user gives up. */
+function isResetAbandoned({ facts, removal: { hasChecks, check }, elapsedMs }: Situation): boolean {
+  return elapsedMs > NO_RESET_MS && !hasChecks && !(facts.isConnected && check.refusal);
 }
 
 /** Removes the machine's etcd member before the reset, because it counts toward the quorum. */
@@ -148,12 +180,12 @@ function etcdStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
   const { etcd, isForced, isAuthenticated, isClusterLeaving } = removal;
   if (removal.starter !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE) {
-    const skipsReset = isForced && (!facts.isConnected || elapsedMs > FORCED_ETCD_MS);
+    const skipsReset = isForced && (!facts.isConnected || elapsedMs > CLEAN_UP_MS);
     return skipsReset ? { kind: "letGo" } : waitForBootstrapResult(situation);
   }
   if (etcd === undefined || isClusterLeaving) return DONE;
   // Even a forced removal does not wipe a member that etcd needs.
-  if (isForced && elapsedMs > FORCED_ETCD_MS) return { kind: "letGo" };
+  if (isForced && elapsedMs > CLEAN_UP_MS) return { kind: "letGo" };
   const target = facts.isConnected && isAuthenticated ? facts.target : undefined;
   if (target === undefined && etcd.peers.length === 0) {
     return isForced ? { kind: "letGo" } : waitForEtcd(
@@ -161,12 +193,12 @@ function etcdStep(situation: Situation): Outcome {
       "the machine's member must leave etcd, but no control plane is connected: connect one",
     );
   }
-  return {
+  return unlessRefused({
     kind: "act",
     action: { kind: "leaveEtcd", target, etcd, overdue: timeoutMessage(situation) },
     waiting: RemovingMachine("the machine's member is leaving etcd"),
     endsStep: true,
-  };
+  }, situation);
 }
 
 /** Waits until it is known whether the bootstrap call started etcd. */
@@ -201,7 +233,7 @@ function forceRemoveAdvice({ current }: Situation): string {
 /** Resets the machine, and waits until it has no configuration. */
 function resetStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
-  if (facts.target === undefined || elapsedMs > WIPE_DAYS * 86_400_000) return DONE;
+  if (facts.target === undefined || isResetAbandoned(situation)) return DONE;
   if (removal.isForced && (!facts.isConnected || elapsedMs > FORCED_RESET_MS)) return DONE;
   if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
   // The machine may still join an etcd that another machine bootstraps.
@@ -211,26 +243,18 @@ function resetStep(situation: Situation): Outcome {
   if (facts.stage === undefined && situation.progress.resetBoots >= LAST_RESET_BOOT) {
     return { kind: "wait", waiting: RemovalReason.ConfigReturnsAfterReset() };
   }
-  if (facts.isConnected) {
-    const outcome = runningOutcome(situation);
-    const waiting = outcome.kind === "act" && findWipeWait(situation);
-    return waiting ? { kind: "wait", waiting } : outcome;
-  }
+  if (facts.isConnected) return unlessRefused(runningOutcome(situation), situation);
   // A reset ends with a reboot, during which the machine is disconnected.
-  if (msSinceReset(situation) < RESET_MS) return { kind: "wait", waiting: RESETTING };
+  if (msSinceReset(situation) < AWAY_MS) return { kind: "wait", waiting: RESETTING };
   return waitForConnection(situation);
 }
 
 function waitForConnection(situation: Situation): Outcome {
-  return {
-    kind: "wait",
-    waiting: RemovalBlocked(
-      `${disconnectedMessage(situation)}: start and connect it, or ${
-        forceRemoveAdvice(situation)
-      }; ` +
-        `after ${WIPE_DAYS} days the removal finishes without a reset`,
-    ),
-  };
+  const end = situation.removal.hasChecks
+    ? ""
+    : `; after ${NO_RESET_MS / 86_400_000} days the removal finishes without a reset`;
+  const advice = `start and connect it, or ${forceRemoveAdvice(situation)}${end}`;
+  return { kind: "wait", waiting: RemovalBlocked(`${disconnectedMessage(situation)}: ${advice}`) };
 }
 
 function msSinceReset({ removal, progress }: Situation): number {
@@ -281,7 +305,7 @@ function runningOutcome(situation: Situation): Outcome {
   const { target, boot, stage } = facts;
   const resetIn = progress.resetInBoot;
   const toldMs = msSinceReset(situation);
-  const waiting = elapsedMs < RESET_MS || resetIn === undefined ? RESETTING : RemovalTimedOut(
+  const waiting = elapsedMs < AWAY_MS || resetIn === undefined ? RESETTING : RemovalTimedOut(
     `the machine accepted a reset and is not wiped yet: restart it, or ${
       forceRemoveAdvice(situation)
     }`,
@@ -304,7 +328,7 @@ function runningOutcome(situation: Situation): Outcome {
     // The machine may be rebooting. A reset can work even if no session is ever established.
     if (resetIn === undefined && elapsedMs > SESSION_MS) return resets;
     // Talos stops its API first and wipes last, so a restart now would leave the secrets behind.
-    if (resetIn !== undefined && toldMs < RESET_MS) return { kind: "wait", waiting: RESETTING };
+    if (resetIn !== undefined && toldMs < AWAY_MS) return { kind: "wait", waiting: RESETTING };
     const cause = removal.sessionError === "" ? "" : ` (${removal.sessionError})`;
     const silent = `the machine must be reset and its API does not answer${cause}`;
     return {
@@ -316,14 +340,14 @@ function runningOutcome(situation: Situation): Outcome {
   }
   // A machine that accepts the cluster's credentials has booted with its configuration.
   const isStillConfigured = resetIn !== boot && removal.isAuthenticated;
-  const hasNotBegun = resetIn === boot && !GOING_DOWN.has(stage) && toldMs > RESET_BEGINS_MS;
+  const hasNotBegun = resetIn === boot && !GOING_DOWN.has(stage) && toldMs > CALL_IGNORED_MS;
   if (resetIn === undefined || isStillConfigured || hasNotBegun) return resets;
   return { kind: "wait", waiting };
 }
 
 /** Deletes the Node. Kubernetes does not do that, and pods stay bound to it until then. */
 function nodeStep({ removal: { node, isClusterLeaving }, elapsedMs }: Situation): Outcome {
-  if (node === undefined || isClusterLeaving || elapsedMs > REMOVE_NODE_MS) return DONE;
+  if (node === undefined || isClusterLeaving || elapsedMs > CLEAN_UP_MS) return DONE;
   if (node.isShared === true) {
     // The node may have been cordoned before the other machine took it over.
     const waiting = RemovingMachine(

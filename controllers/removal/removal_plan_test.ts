@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
@@ -10,31 +9,24 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
-import type { EtcdMembership, LeavingNode, RemovalFacts } from "./removal_facts.ts";
+import type { EtcdMembership, RemovalFacts } from "./removal_facts.ts";
 import { planRemoval } from "./removal_plan.ts";
-import {
-  MachineDisruptionSpec_Step as DisruptionStep,
-  MachineDisruptionSpecSchema,
-} from "../../proto/gen/batuta/disruption_pb.ts";
-import { REMOVAL_TICKET } from "../disruption/clearance.ts";
-import { RolloutReason } from "../../resources/reasons/rollout.ts";
+import type { MachineNode } from "../disruption/machine_node.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const MACHINE = fakeResource(ClusterMachine, ID, {}, { phase: "tearingDown" });
 const NOW_MS = Date.parse("2026-01-01T12:00:00Z");
 const TARGET = { machineId: ID, address: "fdae::2", boot: "boot-2" };
 const PEER = { machineId: "other", address: "fdae::3", boot: "boot-9" };
-const NODE: LeavingNode = {
+const NODE: MachineNode = {
   name: "node-1",
   cluster: { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } },
 };
 const STEPS = [undefined, "cordon", "drain", "etcd", "reset", "node", "end"];
-const DRAINING = create(MachineDisruptionSpecSchema, {
-  tickets: [REMOVAL_TICKET],
-  step: DisruptionStep.DRAIN,
-  reason: "evicting shop/till",
-});
-const DRAINED = { ...DRAINING, step: DisruptionStep.READY };
+const DRAINING = fakeFinalCheck(RemovalReason.DrainingNode("evicting shop/till"));
+const DRAINED = fakeFinalCheck();
 const ETCD: EtcdMembership = {
   cluster: "c",
   findAway: () => Promise.resolve([]),
@@ -74,7 +66,7 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
     sessionError: "",
     etcd: undefined,
     node: undefined,
-    disruption: undefined,
+    check: DRAINED,
     ...more.removal,
   };
   const facts: ConfigStatusFacts = {
@@ -128,14 +120,14 @@ function walk(situation: Case): string[] {
 Deno.test("planRemoval() records a step before it acts", () => {
   deepStrictEqual(decide({}), { does: "wait", says: "the machine is being reset", next: "reset" });
   strictEqual(decide({ at: ["reset", 0] }).does, "reset");
-  const node = { removal: { node: NODE } };
+  const node = { removal: { node: NODE, check: DRAINING } };
   strictEqual(decide(node).next, "drain");
   // An earlier release may have stored this step.
   strictEqual(decide({ ...node, at: ["cordon", 0] }).next, "drain");
 });
 
 Deno.test("planRemoval() takes the steps that a machine needs, in their order", () => {
-  const all = { node: NODE, disruption: DRAINED, etcd: ETCD };
+  const all = { node: NODE, check: DRAINED, etcd: ETCD };
   const inMaintenance = { stage: Stage.MACHINE_STAGE_MAINTENANCE };
   const cases: readonly (readonly [string, Case, readonly string[]])[] = [
     ["a worker without a node", {}, ["reset"]],
@@ -222,7 +214,7 @@ Deno.test("planRemoval() finishes once the machine has lost its configuration", 
 });
 
 Deno.test("planRemoval() applies each step's timeout, and gives advice while it waits", () => {
-  const removal = { node: NODE, disruption: DRAINING, etcd: { ...ETCD, peers: [] } };
+  const removal = { node: NODE, check: DRAINING, etcd: { ...ETCD, peers: [] } };
   const away = { isConnected: false, stage: undefined };
   const cases: readonly (readonly [string, Case, string, RegExp])[] = [
     ["pods leave", { at: ["drain", 60], removal }, "wait", /shop\/till/],
@@ -340,11 +332,9 @@ Deno.test("planRemoval() never abandons etcd, and asks for an operator after the
 Deno.test("planRemoval() wipes nothing before the disruption is ready for it, unless it is forced", () => {
   const next = (removal: Partial<RemovalFacts>) =>
     decide({ at: ["drain", 86_400], removal: { node: NODE, ...removal } }).next;
-  strictEqual(next({}), "drain");
-  strictEqual(next({ disruption: DRAINING }), "drain");
-  strictEqual(next({ disruption: { ...DRAINED, tickets: ["upgrade"] } }), "drain");
-  strictEqual(next({ disruption: DRAINED }), "reset");
-  strictEqual(next({ disruption: DRAINING, isForced: true }), "reset");
+  strictEqual(next({ check: DRAINING }), "drain");
+  strictEqual(next({ check: DRAINED }), "reset");
+  strictEqual(next({ check: DRAINING, isForced: true }), "reset");
 });
 
 Deno.test("planRemoval() waits for a machine to reconnect after a server restart", () => {
@@ -352,21 +342,35 @@ Deno.test("planRemoval() waits for a machine to reconnect after a server restart
   const after = (isObserved: boolean) =>
     walk({
       facts,
-      removal: { node: NODE, etcd: ETCD, disruption: DRAINED, isAuthenticated: false, isObserved },
+      removal: { node: NODE, etcd: ETCD, check: DRAINED, isAuthenticated: false, isObserved },
     });
   deepStrictEqual(after(false), []);
   deepStrictEqual(after(true), ["leaveEtcd"]);
-  const draining = { removal: { node: NODE, disruption: DRAINING }, facts };
+  const draining = { removal: { node: NODE, check: DRAINING }, facts };
   strictEqual(decide({ at: ["drain", 20], ...draining }).next, "drain");
 });
 
 Deno.test("planRemoval() does not wipe a machine that was unreachable while it waited", () => {
-  const removal = { node: NODE, disruption: DRAINING };
+  const removal = { node: NODE, check: DRAINING };
   const away = { isConnected: false, stage: undefined };
   for (const facts of [away, { stage: undefined }, { stage: Stage.MACHINE_STAGE_BOOTING }]) {
     strictEqual(decide({ at: ["drain", 90], removal, facts }).next, "drain");
   }
   strictEqual(decide({ at: ["reset", 90], removal }).does, "wait");
-  const refusal = RolloutReason.ClusterLocked();
-  strictEqual(decide({ at: ["reset", 90], removal: { refusal } }).does, "wait");
+  strictEqual(decide({ at: ["etcd", 90], removal: { ...removal, etcd: ETCD } }).does, "wait");
+  strictEqual(decide({ removal: { ...removal, etcd: ETCD }, facts: away }).next, "drain");
+  strictEqual(decide({ removal: { node: NODE, etcd: ETCD }, facts: away }).next, "etcd");
+  strictEqual(decide({ removal: { node: NODE }, facts: away }).next, "drain");
+});
+
+Deno.test("planRemoval() never gives up a machine by a timeout in a cluster with health checks", () => {
+  const facts = { isConnected: false, stage: undefined };
+  for (const step of ["drain", "reset"]) {
+    strictEqual(decide({ at: [step, 1e6], facts, removal: { node: NODE } }).next, "node");
+    strictEqual(
+      decide({ at: [step, 1e6], facts, removal: { node: NODE, hasChecks: true } }).next,
+      step,
+    );
+    strictEqual(decide({ at: [step, 1e6], removal: { check: DRAINING } }).next, step);
+  }
 });

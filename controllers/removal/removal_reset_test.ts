@@ -8,6 +8,7 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { planRemoval } from "./removal_plan.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 const START_MS = Date.parse("2026-01-01T12:00:00Z");
 const RUNNING = Stage.MACHINE_STAGE_RUNNING;
@@ -37,7 +38,7 @@ function startReset() {
       sessionError: "",
       etcd: undefined,
       node: undefined,
-      disruption: undefined,
+      check: fakeFinalCheck(),
     });
     ok(plan.kind === "write");
     spec = plan.spec;

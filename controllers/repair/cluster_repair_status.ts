@@ -17,12 +17,13 @@ import type { TalosApi } from "../../talos/api.ts";
 import type { NodePort } from "../allocation/node_port.ts";
 import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
 import { planRepair, type RepairAction } from "./repair_plan.ts";
-import { createHealthGate, type HealthPorts } from "../health/gate.ts";
+import { createHealthGate } from "../health/gate.ts";
+import { type FinalCheckPorts, UNCHECKED } from "../disruption/final_check.ts";
 
 /** The dependencies of auto-repair. */
 export interface RepairPorts {
-  readonly talos: Pick<TalosApi, "reboot"> & HealthPorts["talos"];
-  readonly kubernetes: HealthPorts["kubernetes"];
+  readonly talos: Pick<TalosApi, "reboot"> & FinalCheckPorts["talos"];
+  readonly kubernetes: FinalCheckPorts["kubernetes"];
   readonly nodes: Pick<NodePort, "edit">;
   readonly clock: Clock;
 }
@@ -38,7 +39,7 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
     output: ClusterRepairStatus,
     gather: async (maintenance, reader, { signal }) => ({
       found: maintenance.spec.repair &&
-        await gatherRepairFacts(maintenance, reader, { gate, signal }),
+        await gatherRepairFacts(maintenance, reader, { ports, gate, signal }),
       nowMs: clock.nowMs(),
       // A clock jump restarts the timeouts, as a server restart does.
       startedMs: clock.bounds?.().steadySinceMs ?? startedMs,
@@ -47,9 +48,13 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
       found === undefined
         ? { kind: "destroy", reason: "the cluster has no rule of repair" }
         : planRepair(spec, { ...found, nowMs, startedMs }),
-    act: async (_maintenance, action: RepairAction, { signal }) => {
+    act: async (_maintenance, action: RepairAction, { facts, signal }) => {
       if (action.kind === "reboot") {
-        return await talos.reboot(action.target, { signal, isPowerCycle: !!action.isPowerCycle });
+        const { target, isPowerCycle = false } = action;
+        const { check = UNCHECKED } = facts.found?.members.find(({ id }) =>
+          id === target.machineId
+        ) ?? {};
+        return await talos.reboot(await check.clear(target, signal), { signal, isPowerCycle });
       }
       const { [ANNOTATION_REPLACE]: successor = "", ...others } = action.node.metadata.annotations;
       // Only a user names a successor, and auto-repair never overrides that.

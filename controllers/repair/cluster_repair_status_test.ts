@@ -28,8 +28,8 @@ Deno.test("a repair waits for a restore, and skips a machine that is being upgra
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   const controller = clusterRepairStatusController({
     clock: systemClock,
-    talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked },
-    kubernetes: { health: unasked, readNodeEvidence: unasked },
+    talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
+    kubernetes: HEALTHY_KUBERNETES,
     nodes: { edit: unasked },
   });
   await using harness = startHarness(controller);
@@ -68,8 +68,8 @@ Deno.test("a repair skips a reachable machine that a rollout has broken", async 
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   await using harness = startHarness(clusterRepairStatusController({
     clock: systemClock,
-    talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked },
-    kubernetes: { health: unasked, readNodeEvidence: unasked },
+    talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
+    kubernetes: HEALTHY_KUBERNETES,
     nodes: { edit: unasked },
   }));
   const unready = ["broken", "off", "unhealthy-before", "unchanged"];
@@ -109,6 +109,7 @@ Deno.test("a rebooted machine that Talos reports ready must still pass the healt
       reboot: unasked,
       readComponents: () => Promise.resolve({ ...fakeComponents(false), kubelet }),
       etcdStatus: unasked,
+      etcdMembers: unasked,
     },
     kubernetes: HEALTHY_KUBERNETES,
     nodes: { edit: unasked },

@@ -39,15 +39,23 @@ import {
 } from "../../resources/maintenance/cluster_repair_status.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
-import { findDisruptionWait, repairTicketOf } from "../disruption/clearance.ts";
+import { repairTicketOf } from "../disruption/clearance.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";
-import { MachineDisruptionSpec_Step as DisruptionStep } from "../../proto/gen/batuta/disruption_pb.ts";
+import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheck,
+  type FinalCheckContext,
+  type Intent,
+  runFinalCheck,
+} from "../disruption/final_check.ts";
+import { decideCondition, readConditionEvidence } from "../health/condition.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
@@ -62,6 +70,7 @@ export const REPAIR_INPUTS = {
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
   health: HEALTH_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
 };
 
 /** A machine of the cluster. */
@@ -84,8 +93,10 @@ export interface RepairMember {
    * once the server has read the machine.
    */
   readonly hasSlot: boolean;
-  /** Why a machine that has its slot may not be taken down yet. */
-  readonly disruptionWait?: string | undefined;
+  /** Set while the machine has the slot for its reboot. */
+  readonly check?: FinalCheck;
+  /** It is due for replacement, but may only have lost its connection to this server. */
+  readonly isUnknown?: boolean;
   readonly isPowerCycle?: boolean;
   /** Its removal waits for the budget, a health check or a drain, which may need a repair first. */
   readonly isRemovalStalled?: boolean;
@@ -122,7 +133,7 @@ const CHANGED = "it was healthy until a rollout changed it: fix or revert the ch
 export async function gatherRepairFacts(
   maintenance: Resource<typeof ClusterMaintenance>,
   reader: Reader,
-  { gate, signal }: { readonly gate: HealthGate; readonly signal: AbortSignal },
+  { ports, gate, signal }: Omit<FinalCheckContext, "reader"> & { readonly gate: HealthGate },
 ): Promise<Omit<RepairFacts, "nowMs" | "startedMs">> {
   const inputs = await readInputs(REPAIR_INPUTS, maintenance, reader);
   const current = inputs.stored?.spec ?? { cases: [], events: [] };
@@ -138,17 +149,20 @@ export async function gatherRepairFacts(
     const node = nodes.get(id);
     const reason = annotations[ANNOTATION_NOT_READY_REASON] ?? "the machine is not ready";
     const isAsked = ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
-    const isRebooted = current.cases.some((each) =>
-      each.machine === id && each.step === "rebooted"
-    );
-    const verdict = isRebooted && status.spec.ready
+    const step = current.cases.find(({ machine }) => machine === id)?.step;
+    const evidence = step === "failed" &&
+      await readConditionEvidence(ports, status, reader, signal);
+    const verdict = step === "rebooted" && status.spec.ready
       ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
       : undefined;
     const slot = slots.get(id);
     members.push({
       id,
       ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
-      ...slot?.purpose === REPAIR_PURPOSE && await readDisruption(status, slot, reader),
+      ...slot?.purpose === REPAIR_PURPOSE && step !== "rebooted" &&
+        await checkReboot(status, slot, { ports, reader, signal }),
+      isUnknown: evidence && !evidence.live &&
+        decideCondition(evidence, {}, ports.clock.nowMs()).kind === "unknown",
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
@@ -167,15 +181,19 @@ export async function gatherRepairFacts(
 
 async function isStalled(id: string, reader: Reader): Promise<boolean> {
   const disruption = (await reader.find(MachineDisruption, id))?.spec;
-  return disruption !== undefined && disruption.step < DisruptionStep.READY &&
+  return disruption !== undefined && !disruption.hasStarted &&
     disruption.reasonCode !== RemovalReason.DrainingNode.code;
 }
 
-async function readDisruption(status: Status, slot: MachineSlot, reader: Reader) {
-  const disruption = await reader.find(MachineDisruption, slot.machine);
-  const { settings } = await readInputs({ settings: MACHINE_SETTINGS }, status, reader);
+async function checkReboot(status: Status, slot: MachineSlot, context: FinalCheckContext) {
+  const { settings } = await readInputs({ settings: MACHINE_SETTINGS }, status, context.reader);
+  const intent: Intent = {
+    operation: "repair",
+    purpose: DisruptionPurpose.REPAIR,
+    ticket: repairTicketOf(slot),
+  };
   return {
-    disruptionWait: findDisruptionWait(disruption?.spec, repairTicketOf(slot))?.message,
+    check: await runFinalCheck(status, intent, context),
     isPowerCycle: settings.rebootMode === "powercycle",
   };
 }

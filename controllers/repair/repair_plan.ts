@@ -32,6 +32,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import type { RepairFacts, RepairMember } from "./repair_facts.ts";
 import { findBlockingOperation, findOutage } from "./repair_limits.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { REPAIR_GATE_MS, REPAIR_REBOOT_MS } from "../disruption/timers.ts";
 
 /** The action on a machine. `keep` cancels a replacement. */
 export type RepairAction =
@@ -66,11 +67,9 @@ interface Situation {
 }
 
 const CANCELLED = "a user has cancelled its replacement";
+const UNKNOWN = "it is unreachable, but Kubernetes does not show that it is down: " +
+  "restore its connection, or replace it yourself";
 const MAX_EVENTS = 100;
-/** The timeout for a machine to accept a reboot request and go down. */
-const REBOOT_MS = 120_000;
-/** The minimum time that a rebooted, ready machine gets to pass the health gate, in ms. */
-const GATE_MS = 5 * 60_000;
 /** The polling interval for rollout slots, whose changes do not trigger this controller. */
 const SLOT_MS = 2_000;
 const REQUEUE_MS = 30_000;
@@ -99,21 +98,25 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     if (!member.hasSlot) {
       return { waiting: "its reboot waits for a rollout slot", forMs: SLOT_MS };
     }
-    if (member.disruptionWait !== undefined) {
-      return { waiting: member.disruptionWait, forMs: SLOT_MS };
+    const refusal = member.check?.refusal;
+    if (refusal !== undefined) {
+      const reasonOf =
+        OperationReason[refusal.severity === "progress" ? "RepairInProgress" : "RepairBlocked"];
+      return { waiting: refusal.message, reasonOf, forMs: SLOT_MS };
     }
     return {
       to: "rebooting",
       event: ["reboot", `not ready for ${spanOf(afterMs)}: ${notReadyReason}`],
     };
   },
-  "rebooting": ({ open, member: { target, hasSlot, isPowerCycle }, elapsedMs }) => {
+  "rebooting": ({ open, member: { target, hasSlot, isPowerCycle, check }, elapsedMs }) => {
     if (target !== undefined && target.boot !== open.boot) return { to: "rebooted" };
     if (!hasSlot) return { to: "watched" };
-    if (elapsedMs > REBOOT_MS) {
+    if (elapsedMs > REPAIR_REBOOT_MS) {
       return { to: "unreachable", event: ["unreachable", "it does not accept the reboot request"] };
     }
     if (target === undefined) return { waiting: "it is unreachable and may be rebooting" };
+    if (check?.refusal !== undefined) return { to: "queued" };
     return {
       to: "rebooted",
       action: { kind: "reboot", target, ...isPowerCycle && { isPowerCycle } },
@@ -126,7 +129,8 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
       ? { to: "queued" }
       : waitBeforeReplacing(situation),
   "failed": (situation) => {
-    const { node, notReadyReason, replaceAfterMs, blocker } = situation;
+    const { member, node, notReadyReason, replaceAfterMs } = situation;
+    const blocker = situation.blocker ?? (member.isUnknown ? UNKNOWN : undefined);
     const why = whyNoReplacement(situation);
     if (why !== undefined) {
       return { to: "given up", event: ["given up", `${why}: ${notReadyReason}`] };
@@ -249,10 +253,10 @@ function decide(
   const isRebootRequested = step === "rebooting" || step === "rebooted";
   const withdrawal = step === "replacing" ? { action: { kind: "keep", node } as const } : {};
   const notReadyReason = member.notReadyReason ??
-    (elapsedMs < GATE_MS ? undefined : healthGateReason);
+    (elapsedMs < REPAIR_GATE_MS ? undefined : healthGateReason);
   if (notReadyReason === undefined) {
     const mayGoDown = isRebootRequested && (member.target?.boot ?? open.boot) === open.boot;
-    if (mayGoDown && elapsedMs < REBOOT_MS) return { waiting: "it is about to reboot" };
+    if (mayGoDown && elapsedMs < REPAIR_REBOOT_MS) return { waiting: "it is about to reboot" };
     if (healthGateReason !== undefined) {
       return {
         waiting: `it has not passed the health gate: ${healthGateReason}`,

@@ -26,6 +26,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { describeFindings } from "../health/checks.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
+import { SKIPPED_MS } from "../disruption/timers.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_CLUSTER),
@@ -69,10 +70,6 @@ interface Checking {
 const BATCH = 32;
 /** How many of the last changed machines of a set are checked although their status is ready. */
 const RECENT = 3;
-/**
- * A machine that is unreachable for longer counts as powered off and blocks no other set, in ms.
- */
-const POWERED_OFF_MS = 2 * 60_000;
 
 /** Returns the regression that must keep the next machines from starting, if there is one. */
 export async function recheckCluster(
@@ -133,7 +130,7 @@ function select(
   const statuses = new Map(summaries.map((each) => [each.metadata.id, each]));
   const isOff = (machine: string): boolean => {
     const silentSince = statuses.get(machine)?.spec.silentSince;
-    return silentSince !== undefined && nowMs - instantMs(silentSince) >= POWERED_OFF_MS;
+    return silentSince !== undefined && nowMs - instantMs(silentSince) >= SKIPPED_MS;
   };
   const bySet = changed.map((slots) =>
     slots.filter((slot) => active.has(slot.machine) && isUpgraded(slot) && !isOff(slot.machine))

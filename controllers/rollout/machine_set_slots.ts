@@ -24,7 +24,6 @@ import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterRepairStatus,
@@ -34,7 +33,7 @@ import {
 import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
 import { findHold, findMachineHold, findRepairHold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { OTHER_TARGETS } from "../talos/target.ts";
 import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
 import { hasCanary, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
@@ -44,6 +43,8 @@ import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
 import type { SlotFields } from "./slot_state.ts";
+import { listConnected } from "../etcd/survey.ts";
+import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
 
 const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
@@ -112,6 +113,8 @@ async function gatherSlotFacts(
   const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
   const etcd = await findEtcdPeers(set, inputs, reader);
   const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
+  const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
+  const first = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
   const members = machines.map((machine) =>
     memberOf(machine, {
       config: byId.get(machine.metadata.id)?.spec,
@@ -122,7 +125,11 @@ async function gatherSlotFacts(
       maySkip: etcd === undefined && maySkip(machine.metadata.id),
     })
   ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs()))
-    .map((member) => waiting.has(member.id) ? { ...member, isWaiting: true } : member);
+    .map((member) => ({
+      ...member,
+      isWaiting: waiting.has(member.id),
+      goesFirst: first.has(member.id),
+    }));
   return {
     members: hasCanary(set) ? withConfigVersions(members, inputs) : members,
     hasCanary: hasCanary(set),
@@ -232,12 +239,7 @@ async function findEtcdPeers(
 ): Promise<readonly TalosTarget[] | undefined> {
   if (!isControlPlane(metadata)) return undefined;
   if (bootstrap?.spec.bootstrapped !== true) return undefined;
-  const targets: TalosTarget[] = [];
-  for (const { metadata: { id } } of machines) {
-    const machine = await reader.find(Machine, id);
-    if (machine?.spec.connected === true) targets.push(await findTarget(machine, reader));
-  }
-  return targets;
+  return await listConnected(machines, reader);
 }
 
 /**

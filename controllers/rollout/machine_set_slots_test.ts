@@ -20,6 +20,7 @@ import { fakeEtcd, fakeTarget } from "../etcd/testing.ts";
 import { leaveEtcd } from "../removal/leave_etcd.ts";
 import { machineSetSlotsController } from "./machine_set_slots.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 Deno.test("a removal counts a member as unavailable once its slot is granted, even if not stored", async () => {
   const talos = { ...HEALTHY_TALOS, ...fakeEtcd("a b c d e!") };
@@ -37,7 +38,11 @@ Deno.test("a removal counts a member as unavailable once its slot is granted, ev
       otherMemberIds: [],
     };
     removal.resolve(
-      leaveEtcd(talos, { target: fakeTarget("a"), etcd }, new AbortController().signal),
+      leaveEtcd(
+        talos,
+        { check: fakeFinalCheck(), target: fakeTarget("a"), etcd },
+        new AbortController().signal,
+      ),
     );
     return etcdMembers(target);
   };

@@ -31,6 +31,7 @@ import { selectForBaseline } from "./canary.ts";
 import { findEnded } from "./slot_plan.ts";
 import { candidatesOf, queueOf, RECENT, type Regression, type SlotFacts } from "./slot_queue.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
+import { LOST_MS } from "../disruption/timers.ts";
 
 /** The state of the machines of a set. */
 export const MEMBER_INPUTS = {
@@ -57,8 +58,6 @@ interface Checking {
 const BATCH = 32;
 /** A slot holder is checked after this time, to say why the others wait, in ms. */
 const EXPLAIN_AFTER_MS = 10_000;
-/** A machine that is unreachable for longer does not keep a rollout open, in ms. */
-const UNREACHABLE_MS = 15 * 60_000;
 
 /** Adds the results of the health checks to the facts. */
 export async function withHealth(
@@ -174,7 +173,7 @@ function isOngoing({ current: { changed = [] }, nowMs }: SlotFacts, members: Mem
   const settled = new Set([...lockedIn(members), ...changed.map(({ machine }) => machine)]);
   return members.summaries.some(({ metadata: { id }, spec }) =>
     !settled.has(id) && !spec.configUpToDate && !spec.isRemoved && spec.lastConfigError === "" &&
-    (!spec.silentSince || nowMs - instantMs(spec.silentSince) < UNREACHABLE_MS)
+    (!spec.silentSince || nowMs - instantMs(spec.silentSince) < LOST_MS)
   );
 }
 
@@ -191,7 +190,7 @@ async function hasUnfinishedUpgrade(
   const labels = { [LABEL_CLUSTER]: cluster.metadata.id };
   return (await reader.list(MachineUpgrade, { labels })).some(({ spec }) =>
     isPending(spec, cluster.spec.talosVersion) &&
-    (spec.standing !== UpgradeState.AWAY || nowMs - instantMs(spec.since) < UNREACHABLE_MS)
+    (spec.standing !== UpgradeState.AWAY || nowMs - instantMs(spec.since) < LOST_MS)
   );
 }
 

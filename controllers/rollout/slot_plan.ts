@@ -136,7 +136,10 @@ function grant(facts: SlotFacts): SlotPlan {
   if (dependents.length > 0) {
     return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
   }
-  const isReady = first.slotRequest === SlotRequest.HEALTHY;
+  const isReady = first.slotRequest === SlotRequest.HEALTHY &&
+    !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>
+      check === "etcd" && !isInconclusive
+    );
   return {
     ...plan,
     action: { kind: "leaves", machine: first.id, isReady, peers: etcd, slots },

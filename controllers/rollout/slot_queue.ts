@@ -35,6 +35,8 @@ export interface SlotMember {
   readonly isLeaving: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
+  /** Its change needs no reboot, and a machine whose change does has returned its slot. */
+  readonly goesFirst?: boolean;
   /** In a set with a canary: the version of its desired configuration. */
   readonly configVersion?: string;
   /** In a set with a canary: it runs that version, and is not locked. */
@@ -94,13 +96,14 @@ export interface SlotFacts {
 export function queueOf(facts: SlotFacts): SlotMember[] {
   const holders = new Set(facts.current.slots.map(({ machine }) => machine));
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
-  const rankOf = ({ id, slotRequest }: SlotMember): number => {
+  const rankOf = ({ id, slotRequest, goesFirst }: SlotMember): number => {
     const findings = facts.baselines?.get(id) ?? [];
     return [
       regressed.has(id),
       findings.some(({ check }) => check === "etcd"),
       findings.some(({ check }) => check === "kube-apiserver-readyz"),
       slotRequest === SlotRequest.UNHEALTHY,
+      goesFirst,
       true,
     ].indexOf(true);
   };

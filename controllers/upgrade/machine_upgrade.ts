@@ -37,19 +37,12 @@ import {
   installSourceOf,
   namesSchematic,
 } from "../config/install/install_image.ts";
-import {
-  createHealthGate,
-  type GatedChange,
-  HEALTH_SOURCES,
-  type HealthPorts,
-} from "../health/gate.ts";
+import { createHealthGate, type GatedChange, HEALTH_SOURCES } from "../health/gate.ts";
 import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
 import type { NodeReference } from "../disruption/drain.ts";
 import { hasOwnImage } from "../risk/image_change.ts";
 import { createSchematicReader } from "../risk/schematic_texts.ts";
-import type { EtcdPort } from "../rollout/etcd_check.ts";
-import { findQuorumRisk, QUORUM_SOURCES } from "../rollout/quorum_recheck.ts";
 import { slotStateOf } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
@@ -61,6 +54,13 @@ import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_cal
 import { ticketOf } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
+import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheckPorts,
+  runFinalCheck,
+} from "../disruption/final_check.ts";
+import { upgradeTicketOf } from "../disruption/clearance.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -82,7 +82,7 @@ const INPUTS = {
   slotState: slotStateOf(MachineUpgrade, "upgrade"),
   target: TARGET,
   healthSources: HEALTH_SOURCES,
-  quorumSources: QUORUM_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
   offered: lookup(OfferedTalosVersion),
   signed: quiet(RUNS_SIGNED_IMAGE),
   ...UPGRADE_RISK_INPUTS,
@@ -96,8 +96,7 @@ const ACT_TIMEOUT_MS = 65 * 60_000;
 const BEFORE_REBOOT = [Step.PREPARE_ETCD, Step.INSTALL, Step.REBOOT];
 
 export function machineUpgradeController(
-  ports: UpgradePorts & HealthPorts & {
-    readonly talos: EtcdPort;
+  ports: UpgradePorts & FinalCheckPorts & {
     readonly installImages: InstallImageSource;
     readonly schematics?: SchematicPort;
   },
@@ -113,16 +112,6 @@ export function machineUpgradeController(
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;
-      const willReboot = inputs.live !== undefined &&
-        BEFORE_REBOOT.includes(inputs.current?.spec.step ?? Step.NONE);
-      const quorumRisk = willReboot
-        ? await findQuorumRisk(machine, inputs.slotState, {
-          talos: ports.talos,
-          gate,
-          reader,
-          signal,
-        })
-        : undefined;
       const change = gatedChange(inputs);
       const health = change && await gate.check(id, change, reader, signal);
       const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
@@ -130,7 +119,15 @@ export function machineUpgradeController(
       if (facts === undefined) return { upgrade: undefined };
       const sources = { reader, read, installImages: ports.installImages, signal };
       const findRisks = await prepareRiskCheck(machine, { ...inputs, ...facts }, sources);
-      return { upgrade: { ...facts, health, quorumRisk, findRisks } };
+      const record = inputs.live && inputs.current?.spec;
+      const check = record && BEFORE_REBOOT.includes(record.step)
+        ? await runFinalCheck(machine, {
+          operation: record.installed === undefined ? "install" : "reboot",
+          purpose: DisruptionPurpose.UPGRADE,
+          ticket: upgradeTicketOf(record),
+        }, { ports, reader, signal })
+        : undefined;
+      return { upgrade: { ...facts, health, check, findRisks } };
     },
     plan: (machine, { upgrade }) =>
       upgrade === undefined

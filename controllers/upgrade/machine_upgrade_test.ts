@@ -13,10 +13,9 @@ import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../resources/labels.
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import type { HealthPorts } from "../health/gate.ts";
-import type { EtcdPort } from "../rollout/etcd_check.ts";
 import { machineUpgradeController } from "./machine_upgrade.ts";
 import type { UpgradePorts } from "./upgrade_calls.ts";
+import type { FinalCheckPorts } from "../disruption/final_check.ts";
 
 /**
  * A machine that an earlier release installed, from an image whose version differs from its Talos
@@ -25,7 +24,7 @@ import type { UpgradePorts } from "./upgrade_calls.ts";
 async function start(): Promise<Harness> {
   const harness = startHarness(machineUpgradeController({
     // The machine is unreachable, so no call is made.
-    ...{} as UpgradePorts & HealthPorts & { talos: EtcdPort },
+    ...{} as UpgradePorts & FinalCheckPorts,
     clock: systemClock,
     installImages: { factoryHost: "", template: ({ Version }) => Version },
   }));

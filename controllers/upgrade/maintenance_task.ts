@@ -21,7 +21,6 @@ import { RiskPolicy } from "../../resources/risk/risk.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { parseContract } from "../../talos/config/contract.ts";
-import type { TalosTarget } from "../../talos/target.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { RUNNING_IMAGE } from "../config/image/running_image.ts";
 import { findSchematic, type SchematicPort } from "../config/image/schematic_change.ts";
@@ -41,6 +40,8 @@ import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
 import { planMaintenanceTask, type Progress } from "./maintenance_task_plan.ts";
+import { clear } from "../disruption/guards.ts";
+import type { ClearedTarget } from "../../talos/target.ts";
 
 interface Ports {
   readonly talos: Pick<TalosApi, "install" | "readDisks" | "replaceSystem" | "bootNewSystem">;
@@ -89,9 +90,11 @@ export function maintenanceTaskController(ports: Ports): Controller {
         return await ports.teardown.tearDown(MaintenanceTask, [id], { signal });
       }
       if (action === "prepare") return await prepare(ports, spec, facts, signal);
+      // A machine outside of clusters has no lock.
+      const cleared = clear(target, { operation: "install" }, { lock: undefined });
       try {
-        if (action === "install") return await install(ports, spec, target, facts, signal);
-        await ports.talos.bootNewSystem(target, { signal });
+        if (action === "install") return await install(ports, spec, cleared, facts, signal);
+        await ports.talos.bootNewSystem(cleared, { signal });
         return { step: Step.WAIT, error: "" };
       } catch (error) {
         if (signal.aborted || codeOf(error) === undefined) throw error;
@@ -156,7 +159,7 @@ async function prepare(
 async function install(
   { talos }: Ports,
   { disk }: Task,
-  target: TalosTarget,
+  target: ClearedTarget,
   { current, status, nodeToken = "" }: Facts,
   signal: AbortSignal,
 ): Promise<Progress> {

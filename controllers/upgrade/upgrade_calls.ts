@@ -14,7 +14,6 @@ import { redactParameters } from "../../base/redact.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { isOlderRelease, parseRelease } from "../../lang/version.ts";
 import type { MachineUpgradeSpec } from "../../proto/gen/batuta/upgrade_pb.ts";
-import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { etcdDowngradeFor } from "../../resources/talos/compatibility.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCalls, UpgradeParameters } from "../../talos/upgrade.ts";
@@ -30,6 +29,8 @@ import {
 } from "./upgrade_facts.ts";
 import { transition, type UpgradeEvent } from "./upgrade_states.ts";
 import { notInstalled } from "./upgrade_steps.ts";
+import { reportsEtcdDown } from "../health/condition.ts";
+import { UNCHECKED } from "../disruption/final_check.ts";
 
 /** The external dependencies of an upgrade. */
 export interface UpgradePorts {
@@ -90,7 +91,7 @@ async function makeCall(
   signal: AbortSignal,
 ): Promise<Changes> {
   const { talos, kubernetes, clock } = ports;
-  const { target, node } = facts;
+  const { target, node, check = UNCHECKED } = facts;
   const next = (event: UpgradeEvent): Changes => transition(record.step, event, clock.nowMs());
   switch (call) {
     case "pull":
@@ -101,7 +102,8 @@ async function makeCall(
       return obstacle === undefined ? next("etcdCompatible") : { obstacle };
     }
     case "install": {
-      const outcome = await talos.replaceSystem(target, newSystemOf(record, facts), { signal });
+      const cleared = await check.clear(target, signal);
+      const outcome = await talos.replaceSystem(cleared, newSystemOf(record, facts), { signal });
       if (outcome.kind !== "refused") {
         return next(outcome.kind === "reboots" ? "rebootAccepted" : "installed");
       }
@@ -109,7 +111,10 @@ async function makeCall(
       return { ...next("installRefused"), failure: notInstalled(shown(outcome.words)), log };
     }
     case "reboot":
-      await talos.bootNewSystem(target, { signal, isPowerCycle: facts.isPowerCycle });
+      await talos.bootNewSystem(await check.clear(target, signal), {
+        signal,
+        isPowerCycle: facts.isPowerCycle,
+      });
       return next("rebootAccepted");
     case "cleanUp":
       if (record.cordoned && node !== undefined) await setCordoned(kubernetes, node, false, signal);
@@ -156,17 +161,11 @@ async function downgradeEtcd(
     storage = await talos.etcdStorageVersion(target, { signal });
   } catch (error) {
     // A member that does not start cannot be migrated, and the rollback may be what fixes it.
-    if (isEtcdDown(live) && !signal.aborted) return undefined;
+    if (reportsEtcdDown(live) && !signal.aborted) return undefined;
     throw error;
   }
   const [stored, needed] = [parseRelease(storage), parseRelease(version)];
   if (stored && needed && !isOlderRelease(needed, stored)) return undefined;
   await talos.enableEtcdDowngrade(target, version, { signal });
   return `the etcd storage version is still ${storage}`;
-}
-
-/** Whether etcd may be down: the machine is still booting, or an unmet condition names etcd. */
-function isEtcdDown(live: CallFacts["live"]): boolean {
-  return live?.stage === Stage.MACHINE_STAGE_BOOTING ||
-    (live?.status?.unmetConditions ?? []).some(({ reason }) => /\betcd\b/.test(reason));
 }

@@ -18,6 +18,7 @@ import type { Risk } from "../risk/risk.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import type { Image, ReportedImage } from "./system_image.ts";
+import type { FinalCheck } from "../disruption/final_check.ts";
 
 /** The inputs of an upgrade, in addition to the ClusterMachine. */
 export interface UpgradeFacts {
@@ -49,8 +50,8 @@ export interface UpgradeFacts {
   /** The health gate's verdict; present only while a new system has to pass it. */
   readonly health: Verdict | undefined;
   readonly slotState: SlotState;
-  /** Set if the next steps reboot a control plane that etcd needs for its quorum. */
-  readonly quorumRisk?: Reason | undefined;
+  /** Set in the steps that install Talos or reboot the machine. */
+  readonly check?: FinalCheck | undefined;
   /** The cluster's upgrade order allows this machine to start. */
   readonly isAdmitted: boolean;
   /** Changes when a user requests a retry. Empty if no retry was requested. */
@@ -94,9 +95,6 @@ export interface UpgradeDecision {
   readonly isSkipped?: boolean;
   readonly retryAfterMs?: number;
 }
-
-/** A machine that is not ready counts as unhealthy after this time. */
-export const READY_GRACE_MS = 60_000;
 
 /** Requeue interval while a timeout may expire. */
 export const REQUEUE_MS = 10_000;

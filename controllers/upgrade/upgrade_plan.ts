@@ -39,7 +39,6 @@ import {
   type Changes,
   elapsedMs,
   isUp,
-  READY_GRACE_MS,
   REQUEUE_MS,
   type UpgradeAction,
   type UpgradeDecision,
@@ -51,10 +50,10 @@ import {
   afterFallback,
   describeFallback,
   describeUnhealthy,
-  LOST_MS,
   needsCleanUp,
   planInProgress,
 } from "./upgrade_steps.ts";
+import { BROKEN_MS, LOST_MS } from "../disruption/timers.ts";
 /** Plans the next step of a machine's upgrade. */
 export function planMachineUpgrade(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
@@ -295,7 +294,7 @@ function planDueUpgrade(
     return { changes: statusOf(reason), ...(facts.isAdmitted ? { retryAfterMs: 0 } : {}) };
   }
   // A machine that has just booted is not unhealthy, and is drained once it is ready.
-  if (isUnready && (!record.ill || elapsedMs(record, facts) < READY_GRACE_MS)) {
+  if (isUnready && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {
     return {
       changes: { status: "waiting up to a minute for the machine to become ready" },
       retryAfterMs: REQUEUE_MS,

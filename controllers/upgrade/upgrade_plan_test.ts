@@ -26,6 +26,7 @@ import {
   MachineDisruptionSpec_Step as DisruptionStep,
   MachineDisruptionSpecSchema,
 } from "../../proto/gen/batuta/disruption_pb.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
 
 const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
 const NEW = { version: "1.13.9", talos: "1.13.9", schematic: "a" };
@@ -122,7 +123,7 @@ const UNHEALTHY = { isPassed: false, reason: "kube-apiserver: not ready" };
 const V14 = { version: "1.14.0", talos: "1.14.0", schematic: "a" };
 const ETCD_STEP = { step: Step.PREPARE_ETCD, installed: V14, cancelsEtcdDowngrade: true };
 const ROLLBACK = { seen: V14, slotState: { ...TURN, joinsEtcd: true } };
-const AT_RISK = { quorumRisk: EtcdReason.EtcdQuorumAtRisk("no quorum") };
+const AT_RISK = { check: fakeFinalCheck(EtcdReason.EtcdQuorumAtRisk("no quorum")) };
 const UNREAD = { slotState: { ...TURN, restoreHold: RolloutReason.WaitingForRestoreCheck() } };
 
 const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, RegExp]>> = {

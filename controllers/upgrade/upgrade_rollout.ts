@@ -42,7 +42,6 @@ import {
   RECHECK_SOURCES,
   recheckCluster,
 } from "../rollout/cluster_recheck.ts";
-import { findStatus } from "../rollout/etcd_check.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { ticketOf } from "./upgrade_facts.ts";
@@ -105,7 +104,10 @@ export function upgradeRolloutController(
         ? await reader.find(Machine, next.metadata.id)
         : undefined;
       // An unreachable member is not the leader.
-      const member = machine && await findStatus(talos, await findTarget(machine, reader), signal);
+      const member = machine &&
+        await talos.etcdStatus(await findTarget(machine, reader), { signal }).catch(() =>
+          undefined
+        );
       const leader = member !== undefined && member.leader === member.memberId
         ? machine?.metadata.id
         : undefined;

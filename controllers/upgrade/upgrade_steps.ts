@@ -27,7 +27,6 @@ import {
 } from "../disruption/clearance.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
-import { QUORUM_POLL_MS } from "../rollout/quorum_recheck.ts";
 import { isLocked } from "../rollout/slot_state.ts";
 import {
   identify,
@@ -43,27 +42,24 @@ import {
   elapsedMs,
   imageToInstall,
   isUp,
-  READY_GRACE_MS,
   REQUEUE_MS,
   type UpgradeCall,
   type UpgradeDecision,
   type UpgradeFacts,
 } from "./upgrade_facts.ts";
 import { advance } from "./upgrade_states.ts";
+import {
+  BROKEN_MS,
+  CALL_IGNORED_MS,
+  LOST_MS,
+  SKIPPED_MS,
+  UPGRADE_IGNORED_MS,
+  YIELDED_MS,
+} from "../disruption/timers.ts";
+import { FINAL_CHECK_POLL_MS } from "../disruption/final_check.ts";
 
 /** An etcd downgrade that takes longer is reported as an error. */
 const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;
-/** The reboot is requested again if the machine still runs after this time, in ms. */
-const REBOOT_MS = 5 * 60_000;
-/** A machine that still runs this long after a user's reboot has not received the call, in ms. */
-const REQUESTED_REBOOT_MS = 60_000;
-/** A machine that is unreachable or unhealthy for this long needs an operator, in ms. */
-export const LOST_MS = 15 * 60_000;
-/** How long to wait for a locked machine, for etcd's quorum, or for an uncordon that fails, in ms. */
-const SKIPPED_MS = 2 * 60_000;
-
-/** An upgrade that has returned its slot for another change requests none for this long, in ms. */
-const YIELD_MS = 60_000;
 
 const RECOVERY_ADVICE =
   'roll back the upgrade, or retry it with "batuta ctl cluster upgrade --retry"';
@@ -141,7 +137,7 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
   if (wait === undefined) return advance(record, "drained", facts);
   const isQueued = disruption?.step === DisruptionStep.QUEUED;
   if (findYield(disruption, ticket) !== undefined || isQueued && facts.hasFailedElsewhere) {
-    return advance(record, "canceled", facts, { retryAt: timestampFromMs(nowMs + YIELD_MS) });
+    return advance(record, "canceled", facts, { retryAt: timestampFromMs(nowMs + YIELDED_MS) });
   }
   const error = wait.code === RemovalReason.DrainTimedOut.code ? wait.message : "";
   return {
@@ -153,14 +149,14 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
 function prepareEtcd(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   if (isCanceled(record, facts)) return advance(record, "canceled", facts);
   if (!isUp(facts) || facts.seen === undefined) return UNREACHABLE;
-  if (facts.quorumRisk !== undefined) {
-    // The slot is returned, so that the failed member can be fixed or removed.
+  if (facts.check?.refusal !== undefined) {
+    // The slot is returned, so that a failed machine can be fixed or removed.
     if (elapsedMs(record, facts) > SKIPPED_MS) return advance(record, "canceled", facts);
-    return { changes: {}, waiting: facts.quorumRisk, retryAfterMs: QUORUM_POLL_MS };
+    return { changes: {}, waiting: facts.check.refusal, retryAfterMs: FINAL_CHECK_POLL_MS };
   }
   // The reboot would interrupt the installation, and the next boot would look like a fallback.
   const mayReboot = facts.disruption?.reboot?.boot === facts.boot;
-  if (mayReboot && elapsedMs(record, facts) < REQUESTED_REBOOT_MS) {
+  if (mayReboot && elapsedMs(record, facts) < CALL_IGNORED_MS) {
     return { changes: { status: "waiting for the requested reboot" }, retryAfterMs: REQUEUE_MS };
   }
   const [from, to] = [facts.seen.talos, facts.wanted.talos];
@@ -195,10 +191,10 @@ function afterDrain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDec
       failure: mayBeRunning(seen, target) ? "" : describeFallback(identify(seen), target),
     });
   }
-  const isLate = elapsedMs(record, facts) > REBOOT_MS;
+  const isLate = elapsedMs(record, facts) > UPGRADE_IGNORED_MS;
   if (step === Step.INSTALL || step === Step.REBOOT) {
-    if (facts.quorumRisk !== undefined) {
-      return { changes: {}, waiting: facts.quorumRisk, retryAfterMs: QUORUM_POLL_MS };
+    if (facts.check?.refusal !== undefined) {
+      return { changes: {}, waiting: facts.check.refusal, retryAfterMs: FINAL_CHECK_POLL_MS };
     }
     const error = isLate && record.obstacle !== ""
       ? `the installation or reboot request keeps failing: ${record.obstacle}; restart the machine`
@@ -268,7 +264,7 @@ function recover(
     !isSameImage(installed, wanted) &&
     facts.isDecided && !isLocked(facts.slotState);
   const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
-  if (isUndone && backMs > READY_GRACE_MS && isSafe()) {
+  if (isUndone && backMs > BROKEN_MS && isSafe()) {
     // The machine keeps its rollout slot, so no other machine goes down before this rollback.
     const needsDrain = record.ill && isTalosReady(facts.live);
     return advance(record, needsDrain ? "rollbackNeedsDrain" : "rollbackRequested", facts, {

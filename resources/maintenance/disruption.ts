@@ -58,6 +58,7 @@ export const DisruptionRequest = defineResource({
       boot: PROCEDURE,
       powerCycle: PROCEDURE,
       now: readBy("disruption.ClusterDisruptionsController"),
+      overridesLock: readBy("disruption.ClusterDisruptionsController"),
       dataDisks: readBy("config.ClusterMachineConfigStatusController"),
     },
   }),

@@ -50,6 +50,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
     DisruptionBudgetExhausted HealthCheckFailed
+    CordonUnknown
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `

@@ -53,6 +53,13 @@ export const DisruptionReason = defineReasons({
     description: "A call to cordon, drain, reboot or uncordon a node has failed.",
     nextStep: "Batuta repeats the call.",
   },
+  CordonUnknown: {
+    severity: "blocked",
+    message: () => "the Kubernetes API does not answer, so the drained node may have pods again",
+    description: "A drained machine goes down only while its node is known to be cordoned.",
+    nextStep: "Bring the Kubernetes API back. Batuta then continues.",
+    command: "batuta ctl cluster status <cluster>",
+  },
   RebootInProgress: {
     severity: "progress",
     message: (detail: string) => detail,

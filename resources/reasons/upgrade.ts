@@ -39,8 +39,8 @@ export const UpgradeReason = defineReasons({
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A health check of the cluster fails, so no further machine is upgraded.",
-    nextStep: "Fix what the health check reports. Batuta runs the Job again after its interval.",
-    command: "batuta ctl get kuberneteshealthcheckstatuses",
+    nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
+    command: "batuta ctl cluster disruptions <cluster>",
   },
   UpgradeNotPossible: {
     severity: "actionRequired",

@@ -115,9 +115,9 @@ export function planApply(
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
   }
   if (baselineWait !== undefined) return wait(baselineWait);
-  if (applying === sha256 && facts.quorumRisk !== undefined) {
-    // The slot is returned after a while, so that the failed member can be fixed or removed.
-    return pause(machine, facts, facts.quorumRisk);
+  if (applying === sha256 && facts.refusal !== undefined) {
+    // The slot is returned after a while, so that a failed machine can be fixed or removed.
+    return pause(machine, facts, facts.refusal);
   }
   return planApplyCall(machine, facts, { config, sha256, target, isRunning });
 }

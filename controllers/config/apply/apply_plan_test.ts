@@ -357,7 +357,7 @@ Deno.test("planApply() remembers a pending reboot when an unfinished change retu
     spec: { ...spec, preRebootBootId: "boot-1" },
   };
   const interruptions: Partial<ApplyFacts>[] = [
-    { quorumRisk: EtcdReason.EtcdQuorumAtRisk("a member is down") },
+    { refusal: EtcdReason.EtcdQuorumAtRisk("a member is down") },
     { slotState: { ...TURN, clusterLock: RolloutReason.ClusterLocked() } },
   ];
   for (const interruption of interruptions) {

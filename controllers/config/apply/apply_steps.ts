@@ -24,6 +24,7 @@ import { isTalosReady, planReturn, type ReturnFacts } from "./return_plan.ts";
 import type { TrialAnswer } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { EtcdLoss } from "./etcd_loss.ts";
+import type { FinalCheck } from "../../disruption/final_check.ts";
 
 /** The additional inputs of a configuration change. */
 export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
@@ -34,8 +35,10 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly etcdLoss?: EtcdLoss | undefined;
   readonly disruption?: MachineDisruptionSpec | undefined;
   readonly isPowerCycle?: boolean;
-  /** Set if the change would reboot a control plane that etcd needs, or must return its slot. */
-  readonly quorumRisk?: Reason | undefined;
+  /** Set before a call that reboots the machine. */
+  readonly check?: FinalCheck | undefined;
+  /** Set if that check refuses a drained machine, or if the machine must return its slot. */
+  readonly refusal?: Reason | undefined;
   readonly nodeChange?: NodeChange | undefined;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */

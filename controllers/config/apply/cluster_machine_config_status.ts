@@ -37,7 +37,7 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findYield, isNodeTicket } from "../../disruption/clearance.ts";
+import { findDisruptionWait, findYield, isNodeTicket } from "../../disruption/clearance.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
@@ -54,13 +54,12 @@ import {
   findNodeChange,
 } from "../../risk/config/machine_facts.ts";
 import type { EtcdPort } from "../../rollout/etcd_check.ts";
-import { findQuorumRisk, QUORUM_SOURCES } from "../../rollout/quorum_recheck.ts";
 import { findChangeBlocker, SLOT_STATE } from "../../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
 import { isSlotOutdated, planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
-import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "../config_facts.ts";
+import type { AppliedConfig, ApplyAction, ConfigAction } from "../config_facts.ts";
 import { isSameConfig } from "./config_text.ts";
 import { DISK_SELECTION_INPUTS } from "../install/install_disk_selection.ts";
 import {
@@ -71,7 +70,6 @@ import {
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../image/encryption_gate.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
 import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
-import { withNetworkOf } from "../../../talos/config/network_only.ts";
 import {
   createHealthGate,
   HEALTH_SOURCES,
@@ -89,6 +87,14 @@ import { ADMISSION, withProbes } from "../../verification/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheckPorts,
+  runFinalCheck,
+  UNCHECKED,
+} from "../../disruption/final_check.ts";
+import { applyInTryMode, isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -104,16 +110,9 @@ export interface ConfigStatusPorts extends ImagePorts {
   readonly talos: ConfigPort;
   readonly kubernetes:
     & RemovalPorts["kubernetes"]
-    & HealthPorts["kubernetes"];
+    & FinalCheckPorts["kubernetes"];
   readonly clock: Clock;
 }
-
-/** Calls in try mode often get no reply, and they block other machines until they time out. */
-const TRIAL_CALL_MS = 3_000;
-
-const TRY_MODE_NEEDS_REBOOT =
-  "The change needs a reboot, so its network settings cannot be tested in try mode; " +
-  'split it into two patches, or run "batuta ctl cluster maintenance --trial 0" and edit the patch: ';
 
 const INPUTS = {
   config: one(ClusterMachineConfig),
@@ -130,7 +129,7 @@ const INPUTS = {
   failure: one(HealthGateFailure),
   etcdLoss: ETCD_LOSS_SOURCES,
   etcdJoin: ETCD_JOIN_SOURCES,
-  quorum: QUORUM_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
   encryption: ENCRYPTION_SOURCES,
   imageRisk: INSTALL_RISK_SOURCES,
   risks: CONFIG_RISK_SOURCES,
@@ -172,7 +171,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         options.signal,
       ),
       trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
-      ...await checkHealth(ports.talos, gate, machine, reader, options),
+      ...await checkHealth(ports, gate, machine, reader, options),
       riskHold: await findConfigHold(machine, options.inputs, reader),
       nodeChange: await findNodeChange(machine, options.inputs, reader),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
@@ -195,7 +194,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         machine,
         options.inputs,
         reader,
-        ports.clock,
+        { ports, signal: options.signal },
       ),
     }),
     plan: planClusterMachineConfigStatus,
@@ -209,7 +208,11 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
           await confirmDisk(ports.talos, action, facts, signal);
           return await apply(ports.talos, action, facts, signal);
         default:
-          return await leaveCluster(ports, action, signal);
+          return await leaveCluster(
+            ports,
+            { ...action, check: facts.removal?.check ?? UNCHECKED },
+            signal,
+          );
       }
     },
   });
@@ -229,34 +232,39 @@ export function planClusterMachineConfigStatus(
 }
 
 /**
- * Checks etcd before a call that reboots the machine, and runs the health gate on a machine that was
- * changed and gets no further call now.
+ * Runs the final check before a call that reboots the machine, and the health gate on a machine that
+ * was changed and gets no further call now.
  */
 async function checkHealth(
-  talos: EtcdPort,
+  ports: FinalCheckPorts,
   gate: HealthGate,
   machine: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof INPUTS>,
   { inputs, signal }: GatherOptions<typeof INPUTS>,
-): Promise<Pick<ApplyFacts, "verdict" | "quorumRisk">> {
+): Promise<Pick<ApplyFacts, "verdict" | "refusal" | "check">> {
   const { id, phase } = machine.metadata;
-  const { current, live, slotState, boot } = inputs;
+  const { current, live, slotState } = inputs;
   if (phase !== "running" || current === undefined || live === undefined) return {};
   if (current.spec.gate === GateState.NONE) return {};
   const isApplying = current.spec.applyingSha256 !== "" &&
     current.spec.lastConfigError === "" && findChangeBlocker(slotState) === undefined &&
     inputs.admission.canaryWait === undefined;
-  const willReboot = isApplying && current.spec.preRebootBootId === boot &&
-    !current.spec.trial;
-  const mayYield = isApplying && !current.spec.trial;
-  const quorumRisk = mayYield && findYield(inputs.disruption, current.spec.disruptionTicket) ||
-    willReboot && await findQuorumRisk(machine, slotState, { talos, gate, reader, signal }) ||
-    undefined;
-  if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
+  const { disruptionTicket: ticket, preRebootBootId, trial, applyingSha256 } = current.spec;
+  const intent = { operation: "reboot", purpose: DisruptionPurpose.CONFIG, ticket } as const;
+  const check = applyingSha256 !== "" && preRebootBootId !== "" && (trial || isApplying)
+    ? await runFinalCheck(machine, intent, { ports, reader, signal })
+    : undefined;
+  // A machine that waits for its grant or its drain keeps its slot.
+  const refusal = !isApplying || trial
+    ? undefined
+    : findDisruptionWait(inputs.disruption, ticket)
+    ? findYield(inputs.disruption, ticket)
+    : check?.refusal;
+  if (isApplying && refusal === undefined && !isSlotOutdated(inputs)) return { check };
   // Every call that changes the machine is preceded by a write of its status.
   const change = { ...slotState.slot, change: String(current.metadata.version) };
   const verdict = await gate.check(id, change, reader, signal);
-  return { quorumRisk, verdict: withProbes(verdict, inputs.admission) };
+  return { check, refusal, verdict: withProbes(verdict, inputs.admission) };
 }
 
 function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
@@ -341,33 +349,6 @@ async function readTryModeConfig(
   }
 }
 
-async function applyInTryMode(
-  talos: ConfigPort,
-  { target, config, version, trialMs, isNetworkAlone }: TrialAction,
-  signal: AbortSignal,
-): Promise<
-  void | { lastConfigError: string; clusterMachineConfigVersion: string; preRebootBootId: "" }
-> {
-  try {
-    const options = { signal, timeoutMs: TRIAL_CALL_MS };
-    const present = isNetworkAlone ? await talos.readConfiguration(target, options) : undefined;
-    const tried = present === undefined
-      ? config
-      : new TextEncoder().encode(withNetworkOf(present, new TextDecoder().decode(config)));
-    await talos.applyConfiguration(target, tried, { ...options, trialMs });
-  } catch (error) {
-    // A configuration that breaks the network also loses the reply.
-    if (isSilence(error)) return;
-    if (codeOf(error) !== "invalidArgument") throw error;
-    const lastConfigError = (isNetworkAlone ? TRY_MODE_NEEDS_REBOOT : "") + formatError(error);
-    return { lastConfigError, clusterMachineConfigVersion: version, preRebootBootId: "" };
-  }
-}
-
-function isSilence(error: unknown): boolean {
-  return codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";
-}
-
 async function apply(
   talos: ConfigPort,
   { target, config, previous, isConfirmation }: ApplyAction,
@@ -379,8 +360,12 @@ async function apply(
     ? await talos.readConfiguration(target, { signal })
     : undefined;
   const wanted = new TextDecoder().decode(config);
+  const { check = UNCHECKED } = facts;
+  const willReboot = facts.current?.spec.preRebootBootId === facts.boot;
   try {
     if (present === undefined || !isSameConfig(present, wanted)) {
+      // Up to Talos 1.13, this call reboots the machine.
+      if (willReboot) await check.clear(target, signal);
       if (await talos.applyConfiguration(target, config, { signal }) === "reboots") return;
     }
   } catch (error) {
@@ -388,11 +373,13 @@ async function apply(
     if (codeOf(error) !== "invalidArgument") throw error;
     return { lastConfigError: formatError(error), ...previous };
   }
-  if (facts.current?.spec.preRebootBootId !== facts.boot) return;
+  if (!willReboot) return;
   // After a lost reply the machine has the new configuration already, but its services have the old one.
   const reboots = needsExplicitReboot(facts.status?.spec.talosVersion ?? "") ||
     isNodeTicket(facts.current.spec.disruptionTicket) ||
     [previous.redactedCurrentMachineConfig, present ?? wanted]
       .some((before) => needsReboot(before, wanted, facts));
-  if (reboots) await talos.reboot(target, { signal, isPowerCycle: facts.isPowerCycle === true });
+  if (!reboots) return;
+  const isPowerCycle = facts.isPowerCycle === true;
+  await talos.reboot(await check.clear(target, signal), { signal, isPowerCycle });
 }

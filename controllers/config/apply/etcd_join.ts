@@ -11,8 +11,8 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { JOIN_TIMEOUT_MS } from "../../etcd/quorum.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
+import { JOIN_TIMEOUT_MS } from "../../disruption/timers.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 

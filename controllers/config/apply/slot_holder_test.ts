@@ -27,15 +27,16 @@ import {
   type ConfigStatusPorts,
 } from "./cluster_machine_config_status.ts";
 import { disruptionControllers } from "../../disruption/testing.ts";
+import { ETCD_DOWN_MS } from "../../disruption/timers.ts";
 
 const CONTROLLER = "config.ClusterMachineConfigStatusController";
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONTROL_PLANE_ROLE]: "" };
 
 /** The machine `a` of the control planes a, b and c holds the slot. */
-async function startFixture(members: string, hasApiServer = true) {
-  const world = { etcd: fakeEtcd(members), applies: 0 };
+async function startFixture(members: string) {
+  const world = { etcd: fakeEtcd(members), applies: 0, aheadMs: 0 };
   const talos: Partial<ConfigStatusPorts["talos"]> = {
-    readComponents: () => Promise.resolve(fakeComponents(hasApiServer)),
+    readComponents: () => Promise.resolve(fakeComponents(true)),
     etcdStatus: (target) => world.etcd.etcdStatus(target),
     etcdMembers: (target) => world.etcd.etcdMembers(target),
     readConfiguration: () => Promise.resolve(undefined),
@@ -45,7 +46,8 @@ async function startFixture(members: string, hasApiServer = true) {
       return Promise.resolve("reboots");
     },
   };
-  const ports = { talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock } as ConfigStatusPorts;
+  const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + world.aheadMs };
+  const ports = { talos, kubernetes: HEALTHY_KUBERNETES, clock } as ConfigStatusPorts;
   const harness = startHarness(
     clusterMachineConfigStatusController(ports),
     ...disruptionControllers(ports),
@@ -95,14 +97,13 @@ Deno.test("a slot holder is not rebooted while another etcd member is down", asy
   await untilApplied(harness, "second");
 });
 
-Deno.test("a broken slot holder gets its fix although another etcd member is down", async () => {
-  for (const [members, hasApiServer] of [["a! b c!", true], ["a b c!", false]] as const) {
-    const { harness, grant } = await startFixture(members, hasApiServer);
-    await using _ = harness;
-    await harness.create(ClusterMaintenance, "c", { controlPlaneWatch: "0s" });
-    await grant();
-    await untilApplied(harness, "second");
-  }
+Deno.test("a slot holder whose etcd stays down gets its fix although another member is down", async () => {
+  const { world, harness, grant } = await startFixture("a? b? c!");
+  await using _ = harness;
+  await grant();
+  await untilWaits(harness, "EtcdQuorumAtRisk");
+  world.aheadMs = ETCD_DOWN_MS;
+  await untilApplied(harness, "second");
 });
 
 Deno.test("after a state restore a slot holder waits until it is read and resumed", async () => {

@@ -12,7 +12,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, group, one, outside, parent } from "../../../cosi/inputs.ts";
+import { derived, group, one, outside, parent, readInputs } from "../../../cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -38,6 +38,7 @@ import { confirmInstallDisk } from "./install_disk_check.ts";
 import { DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
 import { imageOfMachine, type InstallImageSource } from "./install_image.ts";
 import { afterFailure, planMachineInstallation } from "./installation_plan.ts";
+import { clear } from "../../disruption/guards.ts";
 
 /** The Talos calls of an installation. */
 export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
@@ -47,6 +48,11 @@ const CONCURRENCY = 256;
 const ACT_TIMEOUT_MS = 60 * 60_000;
 /** How often an installer that an earlier call has started is checked, in ms. */
 const BUSY_POLL_MS = 2_000;
+
+const LOCK = derived(
+  { cluster: parent(Cluster, LABEL_CLUSTER) },
+  ({ cluster }) => clusterLockOf(cluster?.metadata),
+);
 
 function inputsOf(installImages: InstallImageSource, clock: Clock) {
   return {
@@ -73,10 +79,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
       ({ genOptions, version, settings }) =>
         version && imageOfMachine(genOptions, version, installImages, settings),
     ),
-    lock: derived(
-      { cluster: parent(Cluster, LABEL_CLUSTER) },
-      ({ cluster }) => clusterLockOf(cluster?.metadata),
-    ),
+    lock: LOCK,
     imageRisk: INSTALL_RISK_SOURCES,
     nodeToken: WRITTEN_NODE_TOKEN,
     live: LIVE_STATUS,
@@ -103,17 +106,20 @@ export function machineInstallationController(
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => ({
       imageHold: await checkImage(machine, inputs.live, reader, signal),
+      readLock: () => readInputs({ lock: LOCK }, machine, reader),
     }),
     plan: planMachineInstallation,
     act: async (_machine, action, { signal, facts }) => {
       const { target } = action;
-      if (action.kind === "reboot") return await talos.reboot(target, { signal });
+      const cleared = async () => clear(target, { operation: "install" }, await facts.readLock());
+      if (action.kind === "reboot") return await talos.reboot(await cleared(), { signal });
       await confirmInstallDisk(talos, target, facts.requested, action.disk, signal);
       const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
       const failed = (words: string) =>
         afterFailure(failures, redactParameters(words), clock.nowMs());
+      const permitted = await cleared();
       try {
-        const result = await talos.install(target, action, { signal });
+        const result = await talos.install(permitted, action, { signal });
         if (result.kind === "installed") {
           return { installed: true, systemDisk: action.disk, error: "" };
         }

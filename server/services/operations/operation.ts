@@ -29,7 +29,9 @@ export interface OperationParts {
   readonly connections: Pick<MachineConnections, "use">;
   /** The same object that the controllers use, because it is the key of the etcd mutex. */
   readonly talos: SurveyPort & HealthPorts["talos"] & Pick<TalosApi, "readDisks">;
-  readonly kubernetes: HealthPorts["kubernetes"] & Pick<KubernetesApi, "setUnschedulable">;
+  readonly kubernetes:
+    & HealthPorts["kubernetes"]
+    & Pick<KubernetesApi, "setUnschedulable" | "listNodes">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 

@@ -25,9 +25,9 @@ import { InfraMachineConfig } from "../../../resources/provider/infra_machine_co
 import { switchOn } from "./provider_power.ts";
 import { type Operation, refusal } from "./operation.ts";
 import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
-import { isQuorum } from "../../../controllers/etcd/quorum.ts";
+import { faultTolerance, isQuorum } from "../../../controllers/etcd/quorum.ts";
 import { whyApiWouldStop } from "./api_servers.ts";
-import { putRequest } from "./requests.ts";
+import { findNode, putRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { isLimited } from "../../../resources/cluster/disruption_budget.ts";
@@ -36,6 +36,7 @@ import {
   readDisruptionPolicy,
 } from "../../../controllers/disruption/policy.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { readCordon } from "../../../controllers/disruption/machine_node.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
 
@@ -49,12 +50,16 @@ export async function reboot(
   const policy = cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
   const powerCycle = request.powerCycle || policy?.settings.rebootMode === "powercycle";
   const verb = powerCycle ? "is power-cycled" : "reboots";
-  if (policy !== undefined && !force && (rolling || mustQueue(operation, policy))) {
+  if (policy !== undefined && !force && (rolling || await mustQueue(operation, policy))) {
     if (rolling) requireConnected(operation);
     const ofEtcd = rolling
       ? []
       : await takeDown({ ...operation, dryRun: true }, "Reboot", request, new Uint8Array());
-    await putRequest(operation, DisruptionPurpose.REBOOT, { now, powerCycle });
+    await putRequest(operation, DisruptionPurpose.REBOOT, {
+      now,
+      powerCycle,
+      ...rolling && { overridesLock: false },
+    });
     const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
       "disruption budget and the health checks allow it";
     return { effects: [effect, ...ofEtcd], isQueued: true };
@@ -66,15 +71,18 @@ export async function reboot(
   return { effects: [effect, ...ofEtcd], isQueued: false };
 }
 
-/** A machine that is not ready, or that a user has drained, counts against the budget already. */
-function mustQueue(
-  { state, id }: Operation,
+/** A machine that reports that it is not ready, or that a user has drained, is down already. */
+async function mustQueue(
+  operation: Operation,
   { budget, drainMode, hasChecks }: DisruptionPolicy,
-): boolean {
+): Promise<boolean> {
+  const { state, kubernetes, id, call } = operation;
+  if (!isLimited(budget) && !hasChecks && drainMode !== "strict") return false;
+  const { ready, silentSince } = peekResource(state, ClusterMachineStatus, id)?.spec ?? {};
+  if (!ready && silentSince === undefined) return false;
   const { purpose, isDrained } = peekResource(state, MachineDisruption, id)?.spec ?? {};
-  const isDown = !peekResource(state, ClusterMachineStatus, id)?.spec.ready ||
-    purpose === DisruptionPurpose.DRAIN && isDrained;
-  return !isDown && (isLimited(budget) || hasChecks || drainMode === "strict");
+  return purpose !== DisruptionPurpose.DRAIN || !isDrained ||
+    await readCordon(kubernetes, await findNode(operation), { isDrained }, call.signal) !== "kept";
 }
 
 function requireConnected(operation: Operation): void {
@@ -146,9 +154,9 @@ async function takeDown(
   // A forced request skips the etcd mutex: it may be needed to unblock the operation that holds it.
   if (force && !dryRun) return await sendAsUnavailable(operation, send).then(() => []);
   const judge = async (): Promise<string[]> => {
-    const { all, left: remaining } = await countVoters(operation);
+    const { all, left: remaining, risk } = await countVoters(operation);
     const left = remaining.length;
-    if (isQuorum(left, all)) {
+    if (risk === undefined && faultTolerance(all) > 0) {
       const effect = `etcd keeps its quorum, with ${left} of ${all} members`;
       const outage = await whyApiWouldStop(operation, remaining);
       if (outage === undefined) return [effect];
@@ -157,12 +165,10 @@ async function takeDown(
     }
     // With one control plane, downtime cannot be avoided. With several, the operator can wait.
     if (all === 1 || force) return ["etcd and the Kubernetes API stop until it is back"];
-    throw refusal(
-      operation,
-      `etcd of cluster "${cluster}" would have no quorum, with ${left} of ${all} members; ${
-        anyway("--force")
-      }`,
-    );
+    const why = risk && isQuorum(left, all)
+      ? risk.message
+      : `etcd of cluster "${cluster}" would have no quorum, with ${left} of ${all} members`;
+    throw refusal(operation, `${why}; ${anyway("--force")}`);
   };
   return dryRun ? await judge() : await withEtcdMutex(talos, cluster, async () => {
     const effects = await judge();

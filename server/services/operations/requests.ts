@@ -28,10 +28,13 @@ import { DisruptionRequest, MachineDisruption } from "../../../resources/mainten
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
-  "powerCycle" | "now" | "dataDisks"
+  "powerCycle" | "now" | "dataDisks" | "overridesLock"
 >;
 
 /** The machine's request that has not been deleted. */
@@ -51,7 +54,7 @@ function requireMember(operation: Operation): void {
   );
 }
 
-/** Stores a request. A repeated one keeps its ticket and its place; a removal replaces any other. */
+/** Stores a request. A repeated reboot keeps its ticket, and a repeated drain drains again. */
 export async function putRequest(
   operation: Operation,
   purpose: Purpose,
@@ -69,11 +72,15 @@ export async function putRequest(
         : `its reboot is not finished; "${sh`batuta ctl cluster reboot ${cluster} --cancel`}" withdraws it`,
     );
   }
-  const { ticket, boot } = stored && isSame ? stored.spec : {
+  const { ticket, boot } = stored && isSame && purpose !== Purpose.DRAIN ? stored.spec : {
     ticket: crypto.randomUUID(),
     boot: peekResource(state, Link, id)?.spec.nodePublicKey ?? "",
   };
-  const spec = { ...fields, purpose, ticket, boot };
+  const overridesLock = Boolean(
+    clusterLockOf(peekResource(state, Cluster, cluster)?.metadata) ??
+      machineLockOf(peekResource(state, MachineSetNode, id)?.metadata),
+  );
+  const spec = { overridesLock, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
   await writeFor(
     operation,
@@ -97,7 +104,8 @@ export async function cancelReboot(operation: Operation): Promise<string[]> {
     : [];
 }
 
-async function findNode(operation: Operation): Promise<NodeReference> {
+/** The machine's node. Refuses if it has none. */
+export async function findNode(operation: Operation): Promise<NodeReference> {
   const { state, id } = operation;
   requireMember(operation);
   const name = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;

@@ -29,7 +29,12 @@ async function startOperationService() {
     proxy: { tell: never },
     connections: { use: never },
     talos: { etcdStatus: never, etcdMembers: never, readComponents: never, readDisks: never },
-    kubernetes: { health: never, readNodeEvidence: never, setUnschedulable: never },
+    kubernetes: {
+      health: never,
+      readNodeEvidence: never,
+      setUnschedulable: never,
+      listNodes: never,
+    },
     clock: systemClock,
   };
   const gated = startAuthTestServer({

@@ -9,7 +9,7 @@
 
 import { codeOf } from "../../../base/errors.ts";
 import { listUnavailable, markUnavailable } from "../../../controllers/etcd/mutex.ts";
-import { surveyEtcd, type SurveyPort } from "../../../controllers/etcd/survey.ts";
+import { type SurveyPort, trySurveyEtcd } from "../../../controllers/etcd/survey.ts";
 import { targetOf } from "../../../controllers/talos/target.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
@@ -24,14 +24,12 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import type { Operation } from "./operation.ts";
+import { AWAY_MS } from "../../../controllers/disruption/timers.ts";
+import type { Reason } from "../../../base/reason.ts";
+import { findQuorumRisk } from "../../../controllers/etcd/quorum.ts";
 
 /** A short timeout, in ms: an operator is waiting, and a dead machine never answers. */
 const ASK_MS = 5_000;
-
-/**
- * The time within which a machine that accepted the request drains its node and goes down, in ms.
- */
-const GOES_DOWN_MS = 10 * 60_000;
 
 /** The parts of an operation that the quorum check uses. */
 type QuorumContext = Pick<Operation, "state" | "talos" | "clock" | "id" | "cluster" | "call">;
@@ -46,7 +44,9 @@ export function hasMember({ state, id, cluster = "" }: QuorumContext): boolean {
 /** Counts the voting etcd members, and lists the machines whose members stay available. */
 export async function countVoters(
   { state, talos, id, cluster = "", call }: QuorumContext,
-): Promise<{ readonly all: number; readonly left: readonly string[] }> {
+): Promise<
+  { readonly all: number; readonly left: readonly string[]; readonly risk: Reason | undefined }
+> {
   const planes = listResources(state, ClusterMachine, {
     [LABEL_CLUSTER]: cluster,
     [LABEL_CONTROL_PLANE_ROLE]: "",
@@ -74,21 +74,14 @@ export async function countVoters(
     etcdStatus: (target, options) => talos.etcdStatus(target, { ...options, timeoutMs: ASK_MS }),
     etcdMembers: (target, options) => talos.etcdMembers(target, { ...options, timeoutMs: ASK_MS }),
   };
-  try {
-    const { members, alive } = await surveyEtcd(hasty, targets, call.signal);
-    const voters = members.filter(({ isLearner }) => !isLearner).map((member) =>
-      alive.get(member.id)
-    );
-    return {
-      all: voters.length,
-      left: voters.flatMap((target) =>
-        target && !away.includes(target.machineId) ? target.machineId : []
-      ),
-    };
-  } catch (error) {
-    if (codeOf(error) !== "unavailable") throw error;
-    return { all: planes.length, left: [] };
-  }
+  const survey = await trySurveyEtcd(hasty, targets, call.signal);
+  const voters = survey?.members.filter(({ isLearner }) => !isLearner);
+  return {
+    all: (voters ?? planes).length,
+    left: (voters ?? []).flatMap((member) => survey?.alive.get(member.id)?.machineId ?? [])
+      .filter((machine) => !away.includes(machine)),
+    risk: findQuorumRisk(survey, { reboots: id }, away),
+  };
 }
 
 /** Sends the request, and counts the machine as unavailable for the rest of its current boot. */
@@ -98,7 +91,7 @@ export async function sendAsUnavailable(
 ): Promise<void> {
   const bootOf = () => peekResource(state, Link, id)?.spec.nodePublicKey;
   const boot = bootOf();
-  let untilMs = clock.nowMs() + GOES_DOWN_MS;
+  let untilMs = clock.nowMs() + AWAY_MS;
   markUnavailable(talos, {
     machine: id,
     isPending: () => bootOf() === boot && clock.nowMs() < untilMs,

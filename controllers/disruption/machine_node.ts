@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the Kubernetes node of a machine, and whether its drain still holds. @module */
+
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
+import { codeOf } from "../../base/errors.ts";
+import { DisruptionReason } from "../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../resources/reasons/removal.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import type { Labelled, TypesOf } from "../../cosi/inputs.ts";
+import type { Reason } from "../../base/reason.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import type { MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import type { DrainPort, NodeReference } from "./drain.ts";
+import type { Reader } from "../../cosi/reader.ts";
+import type { Condition } from "../health/condition.ts";
+/** The node of a machine. */
+export interface MachineNode extends NodeReference {
+  /** The machine leaves, and one that stays has the same node name and now owns the Node. */
+  readonly isShared?: boolean;
+}
+
+type NodeReader = Reader<
+  | typeof Cluster
+  | typeof ClusterMachine
+  | typeof ClusterMachineIdentity
+  | typeof ClusterBootstrapStatus
+  | TypesOf<typeof KUBERNETES_TARGET_INPUTS>
+>;
+
+/** Absent if the machine has no node name, or its cluster has no Kubernetes. */
+export async function findMachineNode(
+  { metadata: { id, labels } }: Labelled,
+  reader: NodeReader,
+): Promise<MachineNode | undefined> {
+  const clusterId = labels[LABEL_CLUSTER] ?? "";
+  const name = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
+  const cluster = await findKubernetesTarget(clusterId, reader);
+  const bootstrap = await reader.find(ClusterBootstrapStatus, clusterId);
+  if (!name || cluster === undefined || bootstrap?.spec.bootstrapped === false) return undefined;
+  const isLeaving = (await reader.find(ClusterMachine, id))?.metadata.phase === "tearingDown" &&
+    (await reader.find(Cluster, clusterId))?.metadata.phase === "running";
+  return { cluster, name, isShared: isLeaving && await isNameKept(name, clusterId, reader) };
+}
+
+/** Whether a machine that stays in the cluster has this node name. */
+async function isNameKept(
+  nodename: string,
+  cluster: string,
+  reader: Reader<typeof ClusterMachine | typeof ClusterMachineIdentity>,
+): Promise<boolean> {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  for (const { metadata, spec } of await reader.list(ClusterMachineIdentity, { labels })) {
+    if (spec.nodename !== nodename) continue;
+    if ((await reader.find(ClusterMachine, metadata.id))?.metadata.phase === "running") return true;
+  }
+  return false;
+}
+
+/** Whether a drained node is still cordoned; `kept` also if it was not drained. */
+export type Cordon = "kept" | "lifted" | "unknown";
+
+/** Reads the cordon of a drained node. */
+export async function readCordon(
+  kubernetes: Pick<DrainPort, "listNodes">,
+  node: MachineNode | undefined,
+  { isDrained }: Pick<MachineDisruptionSpec, "isDrained">,
+  signal: AbortSignal,
+): Promise<Cordon> {
+  if (node === undefined || node.isShared || !isDrained) return "kept";
+  try {
+    const nodes = await kubernetes.listNodes(node.cluster, { signal });
+    return nodes.some(({ name, isUnschedulable }) => name === node.name && !isUnschedulable)
+      ? "lifted"
+      : "kept";
+  } catch (error) {
+    if (codeOf(error) === undefined || signal.aborted) throw error;
+    return "unknown";
+  }
+}
+
+/** Why a drain that has ended, or was waived, permits no call now. */
+export function whyDrainIsVoid(
+  { wasBroken }: MachineDisruptionSpec,
+  condition: Condition["kind"],
+  cordon: Cordon,
+): Reason | undefined {
+  if (cordon === "lifted") {
+    return RemovalReason.DrainingNode("the node was uncordoned, and is drained again");
+  }
+  if (condition === "broken") return undefined;
+  if (cordon === "unknown") return DisruptionReason.CordonUnknown();
+  return wasBroken
+    ? RemovalReason.DrainingNode("the machine has recovered, and is drained first")
+    : undefined;
+}

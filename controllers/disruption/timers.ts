@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The durations that decide whether a machine goes down, or when an operation stops waiting for it,
+ * in ms. Polling intervals and the deadlines of calls stay with their code.
+ *
+ * @module
+ */
+
+const MINUTE = 60_000;
+
+/** A machine that reports a failure for this long is broken. */
+export const BROKEN_MS = MINUTE;
+/** An etcd member without a vote for this long is down. An election takes a few seconds. */
+export const ETCD_DOWN_MS = 30_000;
+/** Older evidence is read again before a destructive call. */
+export const FRESH_MS = 5_000;
+
+/** A drain that is not strict is skipped if the Kubernetes API does not answer for this long. */
+export const NO_API_MS = MINUTE;
+/** A blocked machine keeps its rollout slot for at least this long. */
+export const YIELD_MS = 30_000;
+/** An upgrade that has returned its slot for another change requests none for this long. */
+export const YIELDED_MS = MINUTE;
+/** After its return or a failed health check, a machine may be the cause for this long. */
+export const SUSPECT_MS = 60 * MINUTE;
+/** How long others wait for a machine that is locked, off, refused or cannot be uncordoned. */
+export const SKIPPED_MS = 2 * MINUTE;
+
+/** A machine that still runs this long after a reboot or reset call has not acted on it. */
+export const CALL_IGNORED_MS = MINUTE;
+/** The same for an upgrade, in which Talos may drain the node first. */
+export const UPGRADE_IGNORED_MS = 5 * MINUTE;
+/** A machine that was told to reboot or reset is expected to be away for up to this long. */
+export const AWAY_MS = 10 * MINUTE;
+/** A machine that is not back after this time needs an operator. */
+export const LOST_MS = 15 * MINUTE;
+
+/** Auto-repair gives a machine this long to accept a reboot and go down. */
+export const REPAIR_REBOOT_MS = 2 * MINUTE;
+/** Auto-repair gives a rebooted, ready machine at least this long to pass the health gate. */
+export const REPAIR_GATE_MS = 5 * MINUTE;
+
+/** A request to wipe data disks expires if the removal does not follow within this time. */
+export const WIPE_REQUEST_MS = MINUTE;
+/** A machine leaves maintenance mode within this time after it receives its configuration. */
+export const TAKES_EFFECT_MS = 30_000;
+/** After this time without a Talos session, a permitted reset is attempted anyway. */
+export const SESSION_MS = MINUTE;
+/** How long a forced removal tries to reset a connected machine. */
+export const FORCED_RESET_MS = 30_000;
+/** How long a removal tries to delete the Node, and a forced one to remove the etcd member. */
+export const CLEAN_UP_MS = 3 * MINUTE;
+/** In a cluster without health checks, a removal finishes without its reset after this time. */
+export const NO_RESET_MS = 7 * 24 * 60 * MINUTE;
+
+/** A control plane that has not joined etcd after this time no longer delays the others. */
+export const JOIN_TIMEOUT_MS = 10 * MINUTE;
