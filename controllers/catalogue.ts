@@ -28,6 +28,8 @@ import {
 } from "./backup/server_backup_status.ts";
 import type { Retention } from "./backup/retention.ts";
 import type { BackupPorts } from "./backup/backup_target.ts";
+import { appliedPatchesController } from "./incident/applied_patches.ts";
+import { configRollbackController } from "./incident/config_rollback.ts";
 import { autoRevertStatusController } from "./incident/auto_revert_status.ts";
 import { healthGateFailureController } from "./incident/health_gate_failure.ts";
 import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
@@ -281,6 +283,8 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     machineDisruptionController(adapters),
     configVerificationController(adapters),
     healthGateFailureController(adapters),
+    appliedPatchesController(adapters.installImages),
+    configRollbackController(adapters),
     autoRevertStatusController(adapters),
     clusterCanariesController(adapters),
   ];

@@ -52,6 +52,7 @@ import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
 import { RISK_TYPES } from "./risk/catalogue.ts";
 import { ClusterCanaries, ConfigVerification } from "./config/config_verification.ts";
+import { AppliedPatches, ConfigRollback } from "./config/config_rollback.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
@@ -243,6 +244,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   ConfigVerification,
   ClusterCanaries,
   HealthGateFailure,
+  AppliedPatches,
+  ConfigRollback,
   AutoRevertStatus,
   ClusterMaintenance,
   ClusterTemplateRecord,

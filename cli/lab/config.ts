@@ -108,6 +108,7 @@ export async function prepareLab(
     risks: {
       requireAcknowledgement: true,
       canaryReboots: true,
+      automaticRollback: true,
       strictDisruptions: true,
       stagedGitUpgrades: true,
     },

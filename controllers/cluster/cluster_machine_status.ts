@@ -57,12 +57,14 @@ import {
 } from "./kubernetes_target.ts";
 import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
 import { isObserved } from "../talos/observed.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 
 const INPUTS = {
   machine: one(Machine),
   snapshot: one(MachineStatusSnapshot),
   config: one(ClusterMachineConfig),
   applied: one(ClusterMachineConfigStatus),
+  rollback: one(ConfigRollback),
   identity: one(ClusterMachineIdentity),
   current: one(ClusterMachineStatus),
   /** The last reported state of the `etcd` service. */
@@ -145,7 +147,8 @@ export function planClusterMachineStatus(
   const health = healthOf(facts);
   const ready = health.isReady && !isLeaving;
   const lastConfigError = applied?.spec.lastConfigError || config?.spec.generationError || "";
-  const isApplied = config !== undefined && applied !== undefined && lastConfigError === "" &&
+  const hasFailed = lastConfigError !== "" || facts.rollback?.spec.restored !== undefined;
+  const isApplied = config !== undefined && applied !== undefined && !hasFailed &&
     applied.spec.clusterMachineConfigVersion === String(config.metadata.version) &&
     // A machine that is about to reboot with its configuration does not run it yet.
     applied.spec.preRebootBootId === "";
@@ -166,9 +169,9 @@ export function planClusterMachineStatus(
       managementAddress: machine?.spec.managementAddress ?? "",
       configApplyStatus: isApplied
         ? ConfigApplyStatus.APPLIED
-        : lastConfigError === ""
-        ? ConfigApplyStatus.PENDING
-        : ConfigApplyStatus.FAILED,
+        : hasFailed
+        ? ConfigApplyStatus.FAILED
+        : ConfigApplyStatus.PENDING,
       isRemoved: isLeaving,
       removalStep: isLeaving && removalStep || RemovalStep.NONE,
       hostname: config?.spec.hostname,

@@ -46,6 +46,7 @@ function eventOf(stage: EventStage, status: object = READY) {
 const RUNNING: ClusterMachineStatusFacts = {
   node: undefined,
   link: undefined,
+  rollback: undefined,
   machine: fakeResource(Machine, "m", { connected: true }),
   snapshot: eventOf(EventStage.RUNNING),
   copy: undefined,

@@ -16,7 +16,6 @@ import {
   type AutoRevert,
   AutoRevert_State as State,
   AutoRevertSchema,
-  HealthGateFailureSpec_Evidence as Evidence,
 } from "../../proto/gen/batuta/incident_pb.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
@@ -27,21 +26,18 @@ import {
   type HealthGateFailure,
 } from "../../resources/config/health_gate_failure.ts";
 import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { isProven, isUndoDue, UNDO_POLL_MS, type UndoFacts } from "./undo.ts";
 
 type Failure = Resource<typeof HealthGateFailure>;
 
 /** The inputs of the plan. */
-export interface RevertFacts {
+export interface RevertFacts extends UndoFacts {
   readonly current: Resource<typeof AutoRevertStatus> | undefined;
   readonly failures: readonly Failure[];
   /** Of all machines of the cluster; read only during a failure. */
   readonly statuses: readonly Resource<typeof ClusterMachineConfigStatus>[];
   /** The machines whose failure an operator has accepted by locking them. */
   readonly locked: ReadonlySet<string>;
-  /** The cluster is paused or locked. */
-  readonly isHeld: boolean;
-  readonly startedMs: number;
-  readonly nowMs: number;
 }
 
 /** Completes a pending revert. Without `mayWrite`, it only finds out whether it was written. */
@@ -51,9 +47,6 @@ export interface RevertAction {
 }
 
 const MAX_KEPT = 20;
-const POLL_MS = 5_000;
-/** After a server start, a machine has this long to show that it has recovered. */
-const OBSERVE_MS = 60_000;
 
 /** Plans the AutoRevertStatus of a cluster. */
 export function planAutoRevert(
@@ -62,15 +55,13 @@ export function planAutoRevert(
 ): Plan<typeof AutoRevertStatus, RevertAction> {
   const delayMs = settingsOf(metadata).autoRevertMs;
   if (delayMs === undefined) return { kind: "destroy", reason: "automatic revert is off" };
-  const { startedMs, nowMs } = facts;
+  const { nowMs } = facts;
   const reverts = facts.current?.spec.reverts ?? [];
   const failing = facts.failures.filter(({ metadata: { id }, spec }) =>
-    spec.configSha256 !== "" && spec.evidence !== Evidence.TIMEOUT && spec.patches.length > 0 &&
+    isProven(spec) && spec.patches.length > 0 &&
     !facts.locked.has(id)
   );
-  const isDue = ({ spec: { detected } }: Failure): boolean =>
-    !facts.isHeld && nowMs >= instantMs(detected) + delayMs &&
-    (instantMs(detected) >= startedMs || nowMs >= startedMs + OBSERVE_MS);
+  const isDue = ({ spec }: Failure): boolean => isUndoDue(spec, facts, delayMs);
   const isAbout = ({ patch }: AutoRevert, { spec }: Failure): boolean =>
     spec.patches[0]?.lastChange === patch?.lastChange;
   const kept = { kind: "write", spec: { reverts } } as const;
@@ -78,12 +69,12 @@ export function planAutoRevert(
   if (pending !== undefined) {
     const own = failing.filter((failure) => isAbout(pending, failure));
     return own.length > 0 && !own.some(isDue)
-      ? { ...kept, retryAfterMs: POLL_MS }
+      ? { ...kept, retryAfterMs: UNDO_POLL_MS }
       : { ...kept, action: { pending, mayWrite: own.length > 0 }, retryAfterMs: 0 };
   }
   const open = failing.filter((failure) => !reverts.some((each) => isAbout(each, failure)));
   const next = open.find((failure) => isDue(failure) || findDoubt(failure, facts) !== undefined);
-  if (next === undefined) return open.length === 0 ? kept : { ...kept, retryAfterMs: POLL_MS };
+  if (next === undefined) return open.length === 0 ? kept : { ...kept, retryAfterMs: UNDO_POLL_MS };
   const { patches, summary } = next.spec;
   const reason = findDoubt(next, facts) ?? "";
   const added = create(AutoRevertSchema, {
@@ -109,6 +100,7 @@ function findDoubt({ metadata, spec }: Failure, { statuses }: RevertFacts): stri
   // The number of a change is its time in microseconds.
   const changedMs = Number(patch.lastChange / 1000n);
   const hasPassed = statuses.some((other) =>
+    other.metadata.id !== metadata.id &&
     other.metadata.labels[LABEL_MACHINE_SET] === metadata.labels[LABEL_MACHINE_SET] &&
     other.spec.gate === GateState.NONE && instantMs(other.spec.lastChange?.time) >= changedMs
   );

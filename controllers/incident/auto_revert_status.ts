@@ -6,7 +6,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { lookup, many, one, quiet } from "../../cosi/inputs.ts";
+import { derived, lookup, many, one, quiet } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { draftOf, hasContent, newMetadata } from "../../cosi/typed.ts";
@@ -23,8 +23,10 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../changes/port.ts";
-import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
+import { machineLockOf } from "../rollout/slot_state.ts";
 import { planAutoRevert, type RevertAction } from "./auto_revert_plan.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
+import { isUndoHeld } from "./undo.ts";
 
 /** The external dependencies of this controller. */
 export interface RevertPorts {
@@ -42,7 +44,19 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
     primary: Cluster,
     inputs: {
       current: quiet(one(AutoRevertStatus)),
-      failures: many(HealthGateFailure, LABEL_CLUSTER),
+      // A rollback heals the machine, but the patch is still to be reverted.
+      failures: derived(
+        {
+          open: many(HealthGateFailure, LABEL_CLUSTER),
+          rollbacks: many(ConfigRollback, LABEL_CLUSTER),
+        },
+        ({ open, rollbacks }) => [
+          ...rollbacks.flatMap(({ metadata, spec }) =>
+            spec.failure ? { metadata, spec: spec.failure } : []
+          ),
+          ...open,
+        ],
+      ),
       maintenance: quiet(one(ClusterMaintenance)),
       others: lookup(ClusterMachineConfigStatus, MachineSetNode, ConfigPatch),
     },
@@ -57,8 +71,7 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
         locked: new Set(
           nodes.flatMap(({ metadata }) => machineLockOf(metadata) ? metadata.id : []),
         ),
-        isHeld: clusterLockOf(metadata) !== undefined ||
-          findHold(maintenance?.spec, nowMs)?.kind === "pause",
+        isHeld: isUndoHeld(metadata, findHold(maintenance?.spec, nowMs)),
         patch: pending && await reader.find(ConfigPatch, pending.id),
         startedMs,
         nowMs,

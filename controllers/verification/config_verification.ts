@@ -177,7 +177,7 @@ async function isRefused(
     return true;
   }
   const hold = await findConfigHold(machine, { config, current: applied, boot }, reader);
-  return hold?.severity === "actionRequired";
+  return hold !== undefined && hold.severity !== "progress";
 }
 
 /** The machine's node, and the ready machines that connect to it in its probes. */

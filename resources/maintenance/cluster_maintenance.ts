@@ -28,6 +28,7 @@ export const ClusterMaintenance = defineResource({
       networkTrial: APPLY,
       controlPlaneWatch: APPLY,
       skippedProbes: readBy("verification.ConfigVerificationController"),
+      patchAttempt: readBy("incident.ConfigRollbackController"),
       repair: readBy("repair.ClusterRepairStatusController"),
     },
   }),

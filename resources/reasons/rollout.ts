@@ -91,6 +91,28 @@ export const RolloutReason = defineReasons({
       "without the machine, remove it, or lock it if it is a worker.",
     command: "batuta ctl machine logs <machine>",
   },
+  PatchRolledBack: {
+    severity: "actionRequired",
+    message: (summary: string, detail: string, isComplete: boolean, pods: readonly string[]) =>
+      `a change ${isComplete ? "was" : "is being"} rolled back: ${summary}${
+        detail && `: ${detail}`
+      }` +
+      (pods.length === 0
+        ? ""
+        : `; restart the pods that were created meanwhile: ${pods.slice(0, 10).join(", ")}`) +
+      (pods.length > 10 ? ` and ${pods.length - 10} more` : ""),
+    description: "A config patch broke this machine, so the machine gets its earlier patches " +
+      "back. The patch is unchanged, and reaches no further machine.",
+    nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
+    command: "batuta ctl patch retry <cluster>",
+  },
+  PatchHeld: {
+    severity: "blocked",
+    message: (machine: string) => `the change is held, because it was rolled back on ${machine}`,
+    description: "The machine's next configuration has a patch that broke another machine.",
+    nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
+    command: "batuta ctl patch retry <cluster>",
+  },
   WaitingForHealthBaseline: {
     severity: "progress",
     message: (machine: string, finding: string) =>

@@ -31,6 +31,10 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   value: true,
   effect: "One machine is rebooted to test a change that shows only at the next boot.",
 }, {
+  key: "risks.automaticRollback",
+  value: true,
+  effect: "A machine that a config patch has broken gets its earlier patches back.",
+}, {
   key: "risks.strictDisruptions",
   value: true,
   effect: "One machine of a cluster is down at a time, and every reboot is preceded by a drain.",

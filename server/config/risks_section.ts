@@ -28,6 +28,11 @@ export const RISKS = section({
     "Reboots the first machine that gets a configuration change whose effect shows only at the " +
       "next boot, before other machines get it. Otherwise the plan warns of such a change.",
   ),
+  automaticRollback: flag(
+    false,
+    "Gives a machine its earlier config patches back when a patch makes it fail the health gate, " +
+      "and holds the patch. Otherwise the machine stays broken until the patch is fixed.",
+  ),
   stagedGitUpgrades: flag(
     false,
     "Rolls out the newer versions of a commit as a staged upgrade, with a canary, instead of on " +

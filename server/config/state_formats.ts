@@ -52,6 +52,12 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "A failed installation is stored and repeated. An older server would boot the machine.",
     "Controllers keep their progress in fields. An older server would repeat their steps.",
   ],
+  6: [
+    "Changes, upgrades and reboots are tested with short-lived pods and a Service in kube-system.",
+    "A patch that was rolled back is held. An older server would roll it out again.",
+    "A removal waits while its machine is unreachable, and can be cancelled. An older server " +
+    "would wipe the machine.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */

@@ -5,6 +5,7 @@
 import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { retryOnConflict } from "../../../base/retry.ts";
+import type { State } from "../../../cosi/state/state.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
@@ -103,21 +104,34 @@ export async function runMaintenance(
     const cluster = await getCluster(state, word);
     const names = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
     const except = [...new Set(await Promise.all(names.map((one) => resolveMachine(state, one))))];
-    const written = await retryOnConflict(async () => {
-      const stored = await findResource(state, ClusterMaintenance, cluster);
-      const before = stored?.spec ?? create(Schema);
-      const { $typeName: _, ...fields } = before;
-      const spec = create(Schema, CHANGES[change](fields, { ...options, except }));
-      if (equals(Schema, before, spec)) return spec;
-      if (stored === undefined) await createResource(state, ClusterMaintenance, cluster, { spec });
-      else await replaceResource(state, ClusterMaintenance, stored, { spec });
-      return spec;
-    });
+    const written = await updateMaintenance(
+      state,
+      cluster,
+      (fields) => CHANGES[change](fields, { ...options, except }),
+    );
     await (change === "repair" ? showRepairs : showMaintenance)(
       state,
       cluster,
       written,
       options.output,
     );
+  });
+}
+
+/** Edits the ClusterMaintenance of a cluster, and creates it if necessary. */
+export function updateMaintenance(
+  state: State,
+  cluster: string,
+  edit: (fields: Fields) => ReturnType<Change>,
+): Promise<Spec> {
+  return retryOnConflict(async () => {
+    const stored = await findResource(state, ClusterMaintenance, cluster);
+    const before = stored?.spec ?? create(Schema);
+    const { $typeName: _, ...fields } = before;
+    const spec = create(Schema, edit(fields));
+    if (equals(Schema, before, spec)) return spec;
+    if (stored === undefined) await createResource(state, ClusterMaintenance, cluster, { spec });
+    else await replaceResource(state, ClusterMaintenance, stored, { spec });
+    return spec;
   });
 }

@@ -19,7 +19,7 @@ import { MachineInstallDiskStatus } from "../../../resources/machine/machine_ins
 import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
-import { type ConfigFacts, planClusterMachineConfig } from "./cluster_machine_config.ts";
+import { type ConfigFacts, planClusterMachineConfig } from "./config_plan.ts";
 import { discoveryEndpointsOf, parseDocuments } from "../../../talos/config/documents.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

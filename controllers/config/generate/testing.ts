@@ -22,7 +22,7 @@ import { JOIN } from "../../../talos/config/adoption/testing.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import { enableReferences } from "../../../talos/config/secret_values.ts";
 import { bundleToJson } from "../../../talos/config/secrets/bundle.ts";
-import { planClusterMachineConfig } from "./cluster_machine_config.ts";
+import { planClusterMachineConfig } from "./config_plan.ts";
 
 /** What a user changes after the adoption. */
 export interface LaterChange {

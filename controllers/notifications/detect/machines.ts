@@ -24,6 +24,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Finding } from "../findings.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 
 /** A machine in the server's machine table. */
 export interface Row
@@ -102,6 +103,10 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
 
 /** A long message is cut at its end, so the error takes the place of the change's description. */
 function withLogLine({ state }: ScanFacts, id: string, { code, message }: Reason): string {
+  if (code === RolloutReason.PatchRolledBack.code) {
+    const error = peekResource(state, ConfigRollback, id)?.spec.failure?.errorLine;
+    return error ? `${message} (${error})` : message;
+  }
   if (code !== RolloutReason.HealthGateFailed.code) return message;
   const failure = peekResource(state, HealthGateFailure, id)?.spec;
   if (!failure?.configSha256) return message;

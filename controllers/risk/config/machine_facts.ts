@@ -37,6 +37,7 @@ import { TalosSecurityState } from "../../../resources/talos_cache/runtime.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { findLastChange } from "../../config/apply/last_change.ts";
+import { ROLLBACK_HOLD } from "../../incident/rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk.ts";
 import { findConfigRisks } from "./config_risks.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
@@ -63,7 +64,7 @@ const SOURCES = {
 type Reader = ReaderOf<typeof SOURCES>;
 
 /** Lets a `gather` call {@linkcode findConfigHold}. */
-export const CONFIG_RISK_SOURCES = unread(group(SOURCES));
+export const CONFIG_RISK_SOURCES = unread(group({ ...SOURCES, rollback: ROLLBACK_HOLD }));
 
 /** The firewall is checked against all control planes and this many workers. */
 const MAX_WORKERS = 50;
@@ -209,10 +210,12 @@ export async function findConfigHold(
     readonly current: Status | undefined;
     readonly boot: string;
   },
-  reader: Reader,
+  reader: ReaderOf<{ sources: typeof CONFIG_RISK_SOURCES }>,
 ): Promise<Reason | undefined> {
   const data = config?.spec.data;
   if (!data?.length || machine.metadata.phase !== "running" || isApplied(data, current)) return;
+  const { rolledBack } = await readInputs({ rolledBack: ROLLBACK_HOLD }, machine, reader);
+  if (rolledBack !== undefined) return rolledBack;
   // The volumes are read first, so that the check uses this record or a later one.
   const { volumes: record, acceptance } = await readInputs(SOURCES, machine, reader);
   const hold = findRiskHold(await readConfigRisks(machine, data, current, reader), acceptance);

@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAJiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIiNwoIUGF0Y2hTZXQSCwoDaWRzGAEgAygJEg0KBXRleHRzGAIgAygJEg8KB3NlY3JldHMYAyABKAkicAoSQXBwbGllZFBhdGNoZXNTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSIQoHcGVuZGluZxgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIgCgZwYXNzZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQi6gEKEkNvbmZpZ1JvbGxiYWNrU3BlYxIuCgdmYWlsdXJlGAEgASgLMh0uYmF0dXRhLkhlYWx0aEdhdGVGYWlsdXJlU3BlYxIgCgZmYWlsZWQYAiABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIgoIcmVzdG9yZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSEwoLc2tpcF9yZWFzb24YBCABKAkSDwoHYXR0ZW1wdBgFIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAYgASgJEhMKC2lzX2NvbXBsZXRlGAcgASgIEgwKBHBvZHMYCCADKAliBnByb3RvMw",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -136,7 +139,9 @@ export enum HealthGateFailureSpec_Evidence {
 /**
  * Describes the enum batuta.HealthGateFailureSpec.Evidence.
  */
-export const HealthGateFailureSpec_EvidenceSchema: GenEnum<HealthGateFailureSpec_Evidence> = /*@__PURE__*/
+export const HealthGateFailureSpec_EvidenceSchema: GenEnum<
+  HealthGateFailureSpec_Evidence
+> = /*@__PURE__*/
   enumDesc(file_batuta_incident, 0, 0);
 
 /**
@@ -281,3 +286,132 @@ export enum AutoRevert_State {
 export const AutoRevert_StateSchema: GenEnum<AutoRevert_State> = /*@__PURE__*/
   enumDesc(file_batuta_incident, 3, 0);
 
+/**
+ * The config patches of one machine, in their order.
+ *
+ * @generated from message batuta.PatchSet
+ */
+export type PatchSet = Message<"batuta.PatchSet"> & {
+  /**
+   * @generated from field: repeated string ids = 1;
+   */
+  ids: string[];
+
+  /**
+   * @generated from field: repeated string texts = 2;
+   */
+  texts: string[];
+
+  /**
+   * The comma-separated names of the secrets that they refer to.
+   *
+   * @generated from field: string secrets = 3;
+   */
+  secrets: string;
+};
+
+/**
+ * Describes the message batuta.PatchSet.
+ * Use `create(PatchSetSchema)` to create a new message.
+ */
+export const PatchSetSchema: GenMessage<PatchSet> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 4);
+
+/**
+ * The config patches behind the configuration that a machine runs.
+ *
+ * @generated from message batuta.AppliedPatchesSpec
+ */
+export type AppliedPatchesSpec = Message<"batuta.AppliedPatchesSpec"> & {
+  /**
+   * @generated from field: string config_sha256 = 1;
+   */
+  configSha256: string;
+
+  /**
+   * The patches of that configuration, until it has passed the health gate. Absent if unknown.
+   *
+   * @generated from field: batuta.PatchSet pending = 2;
+   */
+  pending?: PatchSet | undefined;
+
+  /**
+   * The patches of the last configuration that passed. Absent if unknown.
+   *
+   * @generated from field: batuta.PatchSet passed = 3;
+   */
+  passed?: PatchSet | undefined;
+};
+
+/**
+ * Describes the message batuta.AppliedPatchesSpec.
+ * Use `create(AppliedPatchesSpecSchema)` to create a new message.
+ */
+export const AppliedPatchesSpecSchema: GenMessage<AppliedPatchesSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 5);
+
+/**
+ * The automatic rollback of a change that has failed on a machine.
+ *
+ * @generated from message batuta.ConfigRollbackSpec
+ */
+export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
+  /**
+   * @generated from field: batuta.HealthGateFailureSpec failure = 1;
+   */
+  failure?: HealthGateFailureSpec | undefined;
+
+  /**
+   * The patches with which the machine failed.
+   *
+   * @generated from field: batuta.PatchSet failed = 2;
+   */
+  failed?: PatchSet | undefined;
+
+  /**
+   * The patches that it gets back. Absent if the rollback is left to an operator.
+   *
+   * @generated from field: batuta.PatchSet restored = 3;
+   */
+  restored?: PatchSet | undefined;
+
+  /**
+   * Why the rollback is left to an operator.
+   *
+   * @generated from field: string skip_reason = 4;
+   */
+  skipReason: string;
+
+  /**
+   * The cluster's `patch_attempt` and try mode timeout. A new value of either ends the rollback.
+   *
+   * @generated from field: uint32 attempt = 5;
+   */
+  attempt: number;
+
+  /**
+   * @generated from field: string network_trial = 6;
+   */
+  networkTrial: string;
+
+  /**
+   * The machine has passed the health gate with the restored patches.
+   *
+   * @generated from field: bool is_complete = 7;
+   */
+  isComplete: boolean;
+
+  /**
+   * The pods that were created on the node under the failed configuration, as NAMESPACE/NAME.
+   *
+   * @generated from field: repeated string pods = 8;
+   */
+  pods: string[];
+};
+
+/**
+ * Describes the message batuta.ConfigRollbackSpec.
+ * Use `create(ConfigRollbackSpecSchema)` to create a new message.
+ */
+export const ConfigRollbackSpecSchema: GenMessage<ConfigRollbackSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 6);

@@ -19,6 +19,7 @@ export function safeguardsOf(state: StateView, name: string): string[] {
   const backups = listResources(state, FeaturesConfig)[0]?.spec.etcdBackupSettings;
   return Object.entries({
     "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
+    "risks.automaticRollback": risks?.automaticRollback,
     "risks.canaryReboots": risks?.canaryReboots,
     "risks.deletionProtection": risks?.deletionProtection &&
       (!cluster || settingsOf(cluster.metadata).deletionProtection === undefined),

@@ -25,6 +25,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { Row } from "../fleet/row.ts";
 import { patchesBehindLastChange } from "./offending_patches.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 
 /**
  * The incident of a machine. Whoever may read the Machine may read its logs, so the log is taken from
@@ -35,10 +36,16 @@ export function incidentOf(
   visible: StateView,
   { id, name, cluster }: Pick<Row, "id" | "name" | "cluster">,
 ): Incident | undefined {
-  const { metadata, spec } = peekResource(state, HealthGateFailure, id) ?? {};
+  const rollback = peekResource(state, ConfigRollback, id);
+  const { metadata, spec } = rollback?.spec.failure
+    ? { metadata: rollback.metadata, spec: rollback.spec.failure }
+    : peekResource(state, HealthGateFailure, id) ?? {};
   if (!spec?.configSha256 || metadata?.labels[LABEL_CLUSTER] !== cluster) return undefined;
   const readsLogs = visible.peek(refOf(Machine, id)) !== undefined;
-  const readsPatches = visible.peek(refOf(HealthGateFailure, id)) !== undefined;
+  const readsPatches = visible.peek(metadata) !== undefined;
+  const skipped = rollback?.spec.skipReason
+    ? `No automatic rollback: ${rollback.spec.skipReason}. `
+    : "";
   return create(IncidentSchema, {
     cluster,
     headline: `${spec.summary} on ${name || id}`,
@@ -56,7 +63,7 @@ export function incidentOf(
       const change = advice === "" ? suspect?.firstChange ?? 0n : 0n;
       return { id: patch, change, advice, isDeleted: stored === undefined };
     }),
-    autoRevert: readsPatches ? describeAutoRevert(visible, cluster, spec) : "",
+    autoRevert: readsPatches ? (skipped + describeAutoRevert(visible, cluster, spec)).trim() : "",
   });
 }
 

@@ -20,6 +20,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { ConfigRollback, rolledBackPatches } from "../../../resources/config/config_rollback.ts";
 
 const MAX_NAMED_PATCHES = 3;
 
@@ -33,6 +34,8 @@ export function patchesOf(reader: StateView, machine: Metadata): Resource<typeof
 
 /** The IDs of the patches that may have broken a machine. */
 export function patchesBehindLastChange(reader: StateView, machine: string): string[] {
+  const rollback = peekResource(reader, ConfigRollback, machine)?.spec;
+  if (rollback?.restored) return rolledBackPatches(rollback);
   const failure = peekResource(reader, HealthGateFailure, machine)?.spec;
   if (failure?.configSha256 && failure.patches.length > 0) {
     return failure.patches.map(({ id }) => id);
@@ -52,6 +55,7 @@ function changedMachines(reader: StateView, wait: ControllerWaitSpec): string[] 
   const { HealthGatePending, HealthGateFailed, RolloutStopped, WaitingForHealthyMachine } =
     RolloutReason;
   if (code === HealthGatePending.code || code === HealthGateFailed.code) return [itemId];
+  if (code === RolloutReason.PatchRolledBack.code) return [itemId];
   if (code !== RolloutStopped.code && code !== WaitingForHealthyMachine.code) return [];
   const member = reader.peek({ ...refOf(MachineSetSlots, itemId), type: itemType });
   const set = member?.metadata.labels[LABEL_MACHINE_SET] ?? itemId;

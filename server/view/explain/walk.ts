@@ -247,7 +247,9 @@ export class Walk {
   #explainWait(wait: ControllerWaitSpec, cluster?: string): Explanation {
     const finding = findingOfWait(this.#reader.findMachine, wait);
     const patches = describeOffendingPatches(this.#reader, wait);
-    const machine = wait.code === RolloutReason.HealthGateFailed.code ? finding.machine : undefined;
+    const { HealthGateFailed, PatchRolledBack } = RolloutReason;
+    const hasIncident = wait.code === HealthGateFailed.code || wait.code === PatchRolledBack.code;
+    const machine = hasIncident ? finding.machine : undefined;
     return {
       text: this.#describe(wait),
       because: [],

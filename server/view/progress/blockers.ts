@@ -50,6 +50,7 @@ import { MachineExtensions } from "../../../resources/talos/machine_extensions.t
 import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { progressOf } from "./upgrades.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 
 /** The stored state, and the work that the controllers have not stored yet. */
 export interface RolloutSources {
@@ -71,6 +72,7 @@ const DERIVED: Readonly<Record<"machine" | "set" | "cluster", readonly ResourceT
     MachineExtensions,
     SchematicConfiguration,
     MachineConfigGenOption,
+    ConfigRollback,
     ClusterMachineConfig,
     MachineUpgrade,
     ClusterMachineStatus,
@@ -164,7 +166,7 @@ function ofConfigs(facts: Facts): RolloutBlocker[] {
     }
     // A controller that waits keeps its last output, which the machine may well have.
     const image = waitOf(facts, SchematicConfiguration, id);
-    const stale = waitOf(facts, ClusterMachineConfig, id) ??
+    const stale = waitOf(facts, ConfigRollback, id) ?? waitOf(facts, ClusterMachineConfig, id) ??
       (image?.state === "waiting" && image.severity === "progress" ? undefined : image);
     if (stale === undefined && spec.configUpToDate) return [];
     const wait = stale ?? waitOf(facts, ClusterMachineConfigStatus, id);

@@ -50,6 +50,8 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   MachineReason.MachineUnhealthy,
   MachineReason.MachineNotUpgraded,
   RolloutReason.HealthGateFailed,
+  RolloutReason.PatchRolledBack,
+  RolloutReason.PatchHeld,
   OperationReason.KubernetesUpgradeFailed,
 );
 /** The reasons that can belong to only one kind of operation. */

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The resources of the automatic rollback, and the patches that a machine gets during one. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { defineResource, type Resource } from "../../cosi/resource.ts";
+import {
+  AppliedPatchesSpecSchema,
+  type ConfigRollbackSpec,
+  ConfigRollbackSpecSchema,
+  type PatchSet,
+  PatchSetSchema,
+} from "../../proto/gen/batuta/incident_pb.ts";
+import { ANNOTATION_SECRETS } from "../labels.ts";
+import { SECRET_IN_CLUSTER } from "../permissions.ts";
+import type { ClusterMachineConfigPatch } from "./cluster_machine_config_patch.ts";
+
+type Patches = Resource<typeof ClusterMachineConfigPatch>;
+
+/** The patches that a machine runs, and those that last passed its health gate; the ID is its UUID. */
+export const AppliedPatches = defineResource({
+  type: "AppliedPatches.batuta.altlinux.org",
+  namespace: "default",
+  schema: AppliedPatchesSpecSchema,
+  writer: "controller",
+  permissions: SECRET_IN_CLUSTER,
+  access: "readOnly",
+});
+
+/**
+ * The rollback of config patches that have failed on a machine; the ID is the machine's UUID. It
+ * exists until one of these patches changes, or a user retries them.
+ */
+export const ConfigRollback = defineResource({
+  type: "ConfigRollbacks.batuta.altlinux.org",
+  namespace: "default",
+  schema: ConfigRollbackSpecSchema,
+  writer: "controller",
+  permissions: SECRET_IN_CLUSTER,
+  access: "readOnly",
+});
+
+/** A machine's patches in their stored form. */
+export function toPatchSet({ metadata, spec }: Patches): PatchSet {
+  const secrets = metadata.annotations[ANNOTATION_SECRETS] ?? "";
+  return create(PatchSetSchema, { ids: spec.patchIds, texts: spec.patches, secrets });
+}
+
+/** The generator's input with other patches. */
+export function withPatchSet({ metadata, spec }: Patches, set: PatchSet): Patches {
+  return {
+    metadata: { ...metadata, annotations: { [ANNOTATION_SECRETS]: set.secrets } },
+    spec: { ...spec, patchIds: set.ids, patches: set.texts, missingVariables: [] },
+  };
+}
+
+/** The IDs of the patches that were added, edited or removed. */
+export function changedPatches(
+  before: PatchSet | undefined,
+  after: PatchSet | undefined,
+): string[] {
+  const byId = (set?: PatchSet) => new Map(set?.ids.map((id, index) => [id, set.texts[index]]));
+  const [one, other] = [byId(before), byId(after)];
+  return [...new Map([...one, ...other]).keys()].filter((id) => one.get(id) !== other.get(id));
+}
+
+/** The IDs of the patches whose change was rolled back; none if the rollback was skipped. */
+export function rolledBackPatches({ restored, failed }: ConfigRollbackSpec): string[] {
+  return restored === undefined ? [] : changedPatches(restored, failed);
+}
+
+/** Whether the rolled back change is still desired. An edit of any of its patches is a new attempt. */
+export function isStillDesired(rollback: ConfigRollbackSpec, desired: Patches): boolean {
+  const edited = new Set(changedPatches(rollback.failed, toPatchSet(desired)));
+  return !rolledBackPatches(rollback).some((id) => edited.has(id));
+}
+
+/** The patches from which a machine's configuration is generated. */
+export function effectivePatches(
+  desired: Patches,
+  rollback: ConfigRollbackSpec | undefined,
+): Patches {
+  return rollback?.restored !== undefined && isStillDesired(rollback, desired)
+    ? withPatchSet(desired, rollback.restored)
+    : desired;
+}
