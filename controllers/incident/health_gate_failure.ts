@@ -17,6 +17,7 @@ import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batu
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { AppliedPatches, changedPatches } from "../../resources/config/config_rollback.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { MachineConfigDiff } from "../../resources/config/machine_config_diff.ts";
@@ -49,6 +50,7 @@ const INPUTS = {
   status: one(ClusterMachineConfigStatus),
   current: quiet(one(HealthGateFailure)),
   verification: quiet(one(ConfigVerification)),
+  patches: quiet(one(AppliedPatches)),
   diffs: quiet(many(MachineConfigDiff, LABEL_MACHINE)),
   slotState: quiet(SLOT_STATE),
   live: quiet(LIVE_STATUS),
@@ -137,7 +139,7 @@ async function readExcerpt(
 function suspectsOf(
   { history, patchText }: FailurePorts,
   { metadata, spec: { lastChange } }: Status,
-  { diffs, slotState, current }: Facts,
+  { diffs, slotState, current, patches }: Facts,
 ) {
   if (lastChange === undefined) return current?.spec.patches ?? [];
   const changedMs = instantMs(lastChange.time);
@@ -152,12 +154,14 @@ function suspectsOf(
   const good = applied.findLast(({ timeMs }) => timeMs < startMs);
   const goodMs = good?.timeMs ?? instantMs(metadata.created);
   const untested = applied.filter(({ timeMs }) => timeMs > goodMs);
+  const { passed, pending } = patches?.spec ?? {};
   return findSuspects({
     machine: metadata,
     history: history.list(),
     goodMs,
     changedMs,
     diff: [...untested, lastChange].map(({ diff }) => diff).join("\n"),
+    changed: passed && pending ? changedPatches(passed, pending) : [],
     earlier: current?.spec.patches ?? [],
     textOf: (bytes) => patchText({ metadata, spec: fromBinary(ConfigPatch.schema, bytes) }),
   });

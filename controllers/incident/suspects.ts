@@ -31,6 +31,8 @@ export interface SuspectFacts {
   readonly diff: string;
   /** The suspects of an earlier configuration that failed. */
   readonly earlier: readonly SuspectPatch[];
+  /** The patches that are known to differ. After a rollback, their change predates `goodMs`. */
+  readonly changed?: readonly string[];
   readonly textOf: (protoSpec: Uint8Array) => string;
 }
 
@@ -69,9 +71,11 @@ export function appliesTo({ id, labels: own }: Machine, labels: Metadata["labels
  */
 export function findSuspects(facts: SuspectFacts): SuspectPatch[] {
   const { machine, history, goodMs, changedMs, diff, earlier, textOf } = facts;
-  const changes = history.filter(({ type, timeMs }) =>
-    type === ConfigPatch.type && timeMs > goodMs && timeMs <= changedMs
+  const past = history.filter(({ type, timeMs }) =>
+    type === ConfigPatch.type && timeMs <= changedMs
   );
+  const latest = new Set(facts.changed?.map((patch) => past.find(({ id }) => id === patch)));
+  const changes = past.filter((change) => change.timeMs > goodMs || latest.has(change));
   const effectOf = (content: PastChange["before"]): string =>
     content && appliesTo(machine, content.labels) ? textOf(content.protoSpec) : "";
   const [added, removed] = [settingsOfDiff(diff, "+"), settingsOfDiff(diff, "-")];

@@ -103,7 +103,7 @@ export const RolloutReason = defineReasons({
       (pods.length > 10 ? ` and ${pods.length - 10} more` : ""),
     description: "A config patch broke this machine, so the machine gets its earlier patches " +
       "back. The patch is unchanged, and reaches no further machine.",
-    nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
+    nextStep: 'Fix or revert the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
     command: "batuta ctl patch retry <cluster>",
   },
   PatchHeld: {

@@ -43,11 +43,10 @@ Deno.test("the first machine heals itself", async (t) => {
       [, text] = await ctl(server, "explain", "cluster", "one");
       return text.includes("the change is held") && text.includes("a change was rolled back");
     });
-    console.log(text);
     match(text, /kubelet keeps exiting.*\(config patch "500-pods"\)/);
     match(text, /unknown flag: --max-podz/);
     match(text, /batuta ctl patch retry one/);
-    strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "1m"))[0], 1);
+    strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "2s"))[0], 1);
     strictEqual((await findResource(state, ConfigPatch, "500-pods"))?.spec.data, BAD);
     ok(areWhole());
   });
