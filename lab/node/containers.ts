@@ -22,15 +22,28 @@ disable_cgroup = true
 disable_apparmor = true
 restrict_oom_score_adj = true
 cni = { bin_dir = "${CNI_DIRECTORY}", conf_dir = "/etc/cni/net.d" }
-registry = { config_path = "/etc/cri/hosts" }`;
+registry = { config_path = "/etc/cri/hosts" }
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+`;
+
+/** Debian's containerd is older than Talos's. Only the options of runtimes mean the same in both. */
+function runtimeOptions({ files }: Boot, documents: Documents): string {
+  return [
+    files.get("/etc/cri/conf.d/20-customization.part") ?? "",
+    ...ofKind(documents, "CRICustomizationConfig").map(({ content }) => asText(content)),
+  ].join("\n").split(/^\s*(?=\[plugins)/m).filter((table) => /^.*\.options\]/.test(table))
+    .join("\n").replaceAll("io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri");
+}
 
 /** The state of the node's container runtime. */
 export function containerItems(boot: Boot): HostItem[] {
   const documents = boot.config?.documents ?? [];
+  const config = CONTAINERD + runtimeOptions(boot, documents);
   return [
     ...mirrorItems(documents),
-    fileItem("/etc/containerd/config.toml", CONTAINERD),
-    { program: "containerd", command: ["containerd"] },
+    fileItem("/etc/containerd/config.toml", config),
+    { program: "containerd", command: ["containerd"], config },
     ...staticPods(boot, documents).map((pod) => {
       const name = encodeURIComponent(asText(asTree(pod.metadata).name));
       return fileItem(`${MANIFESTS}/${name}.json`, JSON.stringify(pod));
