@@ -29,6 +29,7 @@ Needs kubectl and talosctl, TLS on the server's API, and a store for etcd backup
   --control-plane-patch FILE    the same, for control planes only
   --observe DURATION            how long a bad patch must stay on one machine (default: 90s)
   --max-gap DURATION            more time without an API answer counts as downtime (default: 5s)
+  --allow-downtime STEPS        report API downtime in these steps without failing them
   --stabilization DURATION      the cluster's stabilization period (default: the server's)
   --timeout DURATION            limit for each wait (default: 30m)
   --skip STEPS                  leave out steps, by the names in the report
@@ -55,6 +56,7 @@ export interface Options {
   readonly maxGapMs: number;
   readonly stabilization: string | undefined;
   readonly timeoutMs: number;
+  readonly allowDowntime: readonly string[];
   readonly skip: readonly string[];
   /** Empty for all steps. */
   readonly only: readonly string[];
@@ -103,6 +105,7 @@ export function parseOptions(args: readonly string[]): Options {
       observe: { ...text, default: "90s" },
       "max-gap": { ...text, default: "5s" },
       timeout: { ...text, default: "30m" },
+      "allow-downtime": list,
       skip: list,
       only: list,
       keep: { type: "boolean", default: false },
@@ -137,6 +140,7 @@ export function parseOptions(args: readonly string[]): Options {
     observeMs: durationMs("--observe", values.observe),
     maxGapMs: durationMs("--max-gap", values["max-gap"]),
     timeoutMs: durationMs("--timeout", values.timeout),
+    allowDowntime: splitLists(values["allow-downtime"]),
     skip: splitLists(values.skip),
     only: splitLists(values.only),
     keep: values.keep,

@@ -8,6 +8,7 @@ import { formatError } from "../../base/errors.ts";
 import {
   listNodes,
   machinesRunning,
+  ofCluster,
   patchDocument,
   type StepContext,
   waitForHealthy,
@@ -96,7 +97,9 @@ export async function containBadPatch(context: StepContext, patch: BadPatch): Pr
     const affected = await machinesRunning(context, patch.marker);
     // The observation reports a patch that has spread.
     if (affected.length > 1) return;
-    const machine = (await listMachines(context)).find(({ uuid }) => uuid === affected[0]);
+    const [rollback] = await context.get("configrollbacks", ...ofCluster(plan));
+    const first = affected[0] ?? rollback?.metadata.id;
+    const machine = (await listMachines(context)).find(({ uuid }) => uuid === first);
     ok(machine !== undefined, "no machine has the patch yet");
     const explanation = await ctl(["explain", "cluster", plan.cluster]);
     for (const word of [machine.name, id]) {

@@ -12,6 +12,7 @@
 import { parse } from "yaml";
 import { formatError } from "../../base/errors.ts";
 import { type ApiAccess, type ApiProbe, startApiProbe } from "./api_probe.ts";
+import { describeRequests } from "./application.ts";
 import { createClients } from "./clients.ts";
 import { reuseMachine } from "./boot_steps.ts";
 import { applyConfigMap, createCluster, deleteCluster, type StepContext } from "./cluster.ts";
@@ -65,19 +66,28 @@ function describeProbes({ reads, retried, longestGapMs, outages }: ProbeResults)
 
 async function runStep(step: Step, context: StepContext, probe?: ApiProbe): Promise<Outcome> {
   const startMs = performance.now();
-  const { remark, failure } = await step.run(context).then(
+  const { remark, failure } = await step.run(context).then(async (remark) => {
+    await context.application?.untilWhole();
+    return remark;
+  }).then(
     (remark) => ({ remark, failure: undefined }),
     (error) => ({ remark: undefined, failure: formatError(error) }),
   );
   const results = probe?.collect();
   const mayBeDown = step.allowsDowntime === "always" ||
+    context.options.allowDowntime.includes(step.name) ||
     step.allowsDowntime === "withOneControlPlane" && context.plan.controlPlanes.length === 1;
   const hasDowntime = results !== undefined && results.outages.length > 0 && !mayBeDown;
   const outcome = failure !== undefined ? "failed" : hasDowntime ? "downtime" : "passed";
   const seconds = `${Math.round((performance.now() - startMs) / 1000)} s`.padStart(7);
   const probes = results === undefined ? "" : `  ${describeProbes(results)}`;
+  const requests = context.application
+    ? `  ${describeRequests(context.application.collect())};`
+    : "";
   console.log(
-    `${outcome === "passed" ? "ok  " : "FAIL"}  ${step.name.padEnd(22)}${seconds}${probes}`,
+    `${outcome === "passed" ? "ok  " : "FAIL"}  ${
+      step.name.padEnd(22)
+    }${seconds}${requests}${probes}`,
   );
   const details = failure ?? remark;
   if (details) console.log(details.replace(/^/gm, "    "));
@@ -117,6 +127,8 @@ async function runSteps(context: StepContext): Promise<Outcome[]> {
     ? startApiProbe(readApiAccess(context.kubeconfig), context.options.maxGapMs)
     : undefined;
   for (const step of STEPS) outcomes.push(await runOrSkip(step, context, outcomes, probe));
+  await context.application?.[Symbol.asyncDispose]();
+  context.application = undefined;
   return outcomes;
 }
 
@@ -157,8 +169,9 @@ async function runSuite(options: Options, folder: string): Promise<number> {
 
 function checkStepNames(options: Options): void {
   const names = [...STEPS, REUSE].map(({ name }) => name);
-  for (const option of ["skip", "only"] as const) {
-    const unknown = options[option].find((name) => !names.includes(name));
+  const lists = { skip: options.skip, only: options.only, "allow-downtime": options.allowDowntime };
+  for (const [option, list] of Object.entries(lists)) {
+    const unknown = list.find((name) => !names.includes(name));
     if (unknown === undefined) continue;
     throw new Error(`--${option} takes ${names.join(", ")}; got "${unknown}"`);
   }

@@ -4,6 +4,7 @@
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok } from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
+import { startApplication } from "./application.ts";
 import {
   applyConfigMap,
   listConfigMaps,
@@ -40,6 +41,21 @@ export interface Step {
   missingOption?(context: StepContext): string | undefined;
   /** May return a remark for the report. */
   run(context: StepContext): Promise<string | void>;
+}
+
+async function deployApplication(context: StepContext): Promise<string | void> {
+  const { kubectl, plan } = context;
+  // Only a kubelet with a container runtime reports these.
+  const listed = await kubectl([
+    "get",
+    "nodes",
+    "-o=jsonpath={.items[*].status.runtimeHandlers}{.items[*].status.images}",
+  ]);
+  if (listed.trim() === "") return "not deployed: emulated nodes run no containers";
+  context.application = await startApplication(context, {
+    kubernetes: plan.kubernetes.from,
+    nodes: membersOf(plan).length,
+  });
 }
 
 async function useKubectl(context: StepContext): Promise<void> {
@@ -149,6 +165,7 @@ const RESTARTS = { allowsDowntime: "withOneControlPlane" } as const;
 
 /** The steps between creation and deletion, during which the Kubernetes API is probed. */
 export const STEPS: readonly Step[] = [
+  { name: "application", run: deployApplication },
   { name: "kubectl", run: useKubectl },
   { name: "talosctl", run: useTalosctl },
   {

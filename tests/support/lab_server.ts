@@ -2,6 +2,8 @@
 
 /** Runs a lab as a separate process, for test clients written in other languages. @module */
 
+import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
+import { missingPackages } from "../../lab/node/programs.ts";
 import { endChild } from "./child_process.ts";
 import { BATUTA } from "./program.ts";
 import { TextLineStream } from "./line_stream.ts";
@@ -22,7 +24,8 @@ export interface LabServer extends AsyncDisposable {
 /** Starts a lab on a port that is free. */
 export async function startLab(args: readonly string[]): Promise<LabServer> {
   // A real Kubernetes starts slowly, so tests must request it explicitly.
-  const defaults = ["--no-download", "--no-kubernetes", "--api-bind", "127.0.0.1:0"];
+  const defaults = ["--no-download", "--api-bind", "127.0.0.1:0"];
+  if (!args.includes("--real-nodes")) defaults.push("--no-kubernetes");
   const child = new Deno.Command(BATUTA[0], {
     args: [...BATUTA.slice(1), "lab", ...defaults, ...args],
     cwd: ROOT,
@@ -71,6 +74,12 @@ export async function startLab(args: readonly string[]): Promise<LabServer> {
     await close();
     throw error;
   }
+}
+
+/** Whether this host can run a lab with `--real-nodes`. */
+export function canRunRealNodes(): boolean {
+  return Deno.uid() === 0 && missingPackages().length === 0 &&
+    findKubernetesPrograms() !== undefined && hasProgram("unshare", "--user", "--net", "true");
 }
 
 /** Whether a program can be run here. */

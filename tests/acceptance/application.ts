@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** An application under constant requests, which shows what an operation costs its users. @module */
+
+import manifests from "./application.yaml" with { type: "text" };
+import { deepStrictEqual, ok } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { TextLineStream } from "../support/line_stream.ts";
+import type { Clients } from "./clients.ts";
+
+const NAMESPACE = "--namespace=acceptance";
+
+/** With one replica out of reach, this many successes in a row have a chance of 1 in 1,024. */
+const WHOLE_AFTER = 10;
+
+/** The log is opened again after this time, because the stream of a lost node stays silent. */
+const FOLLOW_MS = 30_000;
+
+/** The requests of one period. */
+export interface RequestCounts {
+  readonly requests: number;
+  readonly failed: number;
+}
+
+/** The observer of the application's client. */
+export interface Application extends AsyncDisposable {
+  /** Waits until both replicas are ready, and new requests succeed. */
+  untilWhole(): Promise<void>;
+  /** The requests since the last call. */
+  collect(): RequestCounts;
+}
+
+/** For a report. */
+export function describeRequests({ requests, failed }: RequestCounts): string {
+  return `${failed} of ${requests} requests failed`;
+}
+
+/** Deploys the application with the kubelet image of a Kubernetes version, and waits for it. */
+export async function startApplication(
+  clients: Clients,
+  { kubernetes, nodes }: { readonly kubernetes: string; readonly nodes: number },
+): Promise<Application> {
+  const budget = {
+    apiVersion: "policy/v1",
+    kind: "PodDisruptionBudget",
+    metadata: { name: "web" },
+    spec: { minAvailable: nodes > 1 ? 1 : 0, selector: { matchLabels: { app: "web" } } },
+  };
+  await clients.kubectl(
+    ["apply", NAMESPACE, "--server-side", "--validate=false", "-f", "-"],
+    manifests.replaceAll("IMAGE", `ghcr.io/siderolabs/kubelet:v${kubernetes}`) +
+      `---\n${JSON.stringify(budget)}`,
+  );
+  await using cleanup = new AsyncDisposableStack();
+  const application = cleanup.use(observe(clients));
+  await application.untilWhole();
+  application.collect();
+  cleanup.move();
+  return application;
+}
+
+/** Each client process logs running totals, so a gap in its log loses no request. */
+function observe({ kubectl, kubeconfig, eventually }: Clients): Application {
+  const runs = new Map<number, RequestCounts>();
+  const totals = { requests: 0, failed: 0 };
+  let [collected, inARow] = [{ ...totals }, 0];
+  const stop = new AbortController();
+  const following = followClient(kubeconfig, stop.signal, (line) => {
+    if (!/^requests( \d+){4}$/.test(line)) return;
+    const [, run = 0, requests = 0, failed = 0, successes = 0] = line.split(" ").map(Number);
+    totals.requests += requests - (runs.get(run)?.requests ?? 0);
+    totals.failed += failed - (runs.get(run)?.failed ?? 0);
+    runs.set(run, { requests, failed });
+    inARow = successes;
+  });
+  return {
+    untilWhole() {
+      const enough = totals.requests + WHOLE_AFTER;
+      return eventually("the application is whole", async () => {
+        ok(totals.requests >= enough, "its client reports no requests");
+        ok(inARow >= WHOLE_AFTER, "requests fail");
+        const ready = "--output=jsonpath={.status.readyReplicas} ready";
+        deepStrictEqual(await kubectl(["get", NAMESPACE, "deployment/web", ready]), "2 ready");
+      });
+    },
+    collect() {
+      const { requests, failed } = collected;
+      collected = { ...totals };
+      return { requests: totals.requests - requests, failed: totals.failed - failed };
+    },
+    [Symbol.asyncDispose]: () => (stop.abort(), following),
+  };
+}
+
+async function followClient(
+  kubeconfig: string,
+  stop: AbortSignal,
+  take: (line: string) => void,
+): Promise<void> {
+  const files = [`--kubeconfig=${kubeconfig}`, `--cache-dir=${kubeconfig}.cache`];
+  while (!stop.aborted) {
+    const child = new Deno.Command("kubectl", {
+      args: [...files, "logs", NAMESPACE, "deployment/client", "--follow", "--tail=1"],
+      stdin: "null",
+      stdout: "piped",
+      stderr: "null",
+      signal: AbortSignal.any([stop, AbortSignal.timeout(FOLLOW_MS)]),
+    }).spawn();
+    const text = child.stdout.pipeThrough(new TextDecoderStream());
+    for await (const line of text.pipeThrough(new TextLineStream())) take(line);
+    if ((await child.status).signal === null) await systemClock.sleep(2_000, stop);
+  }
+}
