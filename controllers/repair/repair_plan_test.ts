@@ -11,6 +11,8 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { needsSlot } from "../../resources/maintenance/cluster_repair_status.ts";
 import type { RepairMember } from "./repair_facts.ts";
 import { planRepair } from "./repair_plan.ts";
+import { fakeFinalCheck } from "../disruption/testing.ts";
+import { EtcdReason } from "../../resources/reasons/etcd.ts";
 
 const UNHEALTHY = { notReadyReason: "kubelet not healthy" };
 const DEAD = { notReadyReason: "not connected", target: undefined, isConnected: false };
@@ -179,4 +181,17 @@ Deno.test("planRepair() looks at a skipped machine again without an event", () =
   const current = { cases: [], events: [] };
   const facts = { members, current, lock: undefined, nowMs: 0, startedMs: 0 };
   assert.equal(planRepair(create(Schema, { repair }), facts).retryAfterMs, 30_000);
+});
+
+Deno.test("planRepair() does not replace a machine that may only have lost its tunnel", () => {
+  const scenario = new RepairScenario().set("w1", { ...DEAD, isUnknown: true }).runTo(60);
+  assert.deepEqual(scenario.set("w1", { isUnknown: false }).runTo(61).actions, ["61 replace w1"]);
+});
+
+Deno.test("planRepair() neither reboots nor replaces a machine while its reboot is refused", () => {
+  const check = fakeFinalCheck(EtcdReason.EtcdQuorumAtRisk("c2 is down"));
+  const scenario = new RepairScenario().set("c1", { ...UNHEALTHY, check }).runTo(60);
+  assert.deepEqual(scenario.set("c1", { check: fakeFinalCheck() }).runTo(61).actions, [
+    "61 reboot c1",
+  ]);
 });

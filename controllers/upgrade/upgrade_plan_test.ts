@@ -361,3 +361,7 @@ Deno.test("the installation does not start while a requested reboot may be about
   strictEqual(stepWith(requested, LATE), Step.INSTALL);
   strictEqual(stepWith({ ...requested, boot: "0" }), Step.INSTALL);
 });
+
+Deno.test("planMachineUpgrade() ends the drain of a machine that is locked meanwhile", () => {
+  match(decide({ step: Step.DRAIN }, LOCKED), /^UPGRADING RELEASE/);
+});

@@ -223,7 +223,7 @@ interface Trying extends Pick<PendingApply, "config" | "sha256"> {
   readonly trial: ConfigTrial;
 }
 
-/** Completes try mode, even if the cluster was locked or paused in the meantime. */
+/** Completes try mode despite a lock or a pause, unless the confirmation would reboot the machine. */
 function followTrial(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
@@ -233,7 +233,11 @@ function followTrial(
   const dropped = { ...kept(machine, current, { trial: undefined }), retryAfterMs: 0 };
   if (isRefused(current, config) || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return dropped;
   if (target === undefined) return pause(machine, facts, MachineReason.MachineDisconnected());
-  const isOutdated = current.spec.applyingSha256 !== sha256;
+  const { ClusterPaused, ClusterLocked, MachineLocked } = RolloutReason;
+  const isHeld = [ClusterPaused, ClusterLocked, MachineLocked].some(({ code }) =>
+    code === facts.check?.refusal?.code
+  );
+  const isOutdated = isHeld || current.spec.applyingSha256 !== sha256;
   const next = planTrial(trial, { answer, isOutdated, nowMs, startedMs });
   const version = String(config.metadata.version);
   switch (next.kind) {
