@@ -25,12 +25,14 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   metrics: async () => (await import("./docs/metrics.ts")).renderMetrics(),
   "reason-codes": async () => (await import("./docs/reason_codes.ts")).renderReasonCodes(),
   resources: async () => (await import("./docs/resources.ts")).renderResources(),
+  safety: async () => (await import("./docs/safety.ts")).renderSafety(fileOf("safety")),
   ...Object.fromEntries(
     SCHEMA_NAMES.map((name) => [`${name}.schema.json`, () => renderSchema(name)]),
   ),
 };
 
 function fileOf(name: string): string {
+  if (name === "safety") return "docs/clusters/safety.md";
   if (name === "api-types") return "client/gen/api.d.ts";
   return name.endsWith(".json") ? `docs/generated/${name}` : `docs/reference/${name}.md`;
 }
