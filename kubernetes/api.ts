@@ -16,7 +16,7 @@ import {
   SLOW_CALL_MS,
 } from "./caller.ts";
 import { type JobCalls, jobCalls } from "./jobs.ts";
-import { type NodeEvidence, readNodeEvidence } from "./node_evidence.ts";
+import { type NodeEvidence, type NodeQuery, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
 import { type NodeMetadataCalls, nodeMetadataCalls } from "./node_metadata.ts";
 import { listObjects, type ObjectEvent, watchObjects } from "./watch.ts";
@@ -65,7 +65,7 @@ export interface KubernetesApi extends JobCalls, NodeMetadataCalls, ProbePodCall
   /** A node, its Lease, and the mirror pods of the named control plane components. */
   readNodeEvidence(
     target: KubernetesTarget,
-    query: { readonly node: string; readonly pods: readonly string[] },
+    query: NodeQuery,
     options?: CallOptions,
   ): Promise<NodeEvidence>;
   listNodes(target: KubernetesTarget, options?: CallOptions): Promise<readonly KubernetesNode[]>;

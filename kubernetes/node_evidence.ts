@@ -2,6 +2,8 @@
 
 /** Reads what the Kubernetes API knows about one node, for the health gate. @module */
 
+import { formatError } from "../base/errors.ts";
+import { type FindObject, type NodeWorkloads, readNodeWorkloads } from "./node_workloads.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import { asText, asTree, asTrees, parseTree, readNode, type Tree, valueAt } from "./objects.ts";
 import { assertSuccess } from "./api_errors.ts";
@@ -26,22 +28,34 @@ export interface NodeEvidence {
   readonly renewTime: string;
   /** The mirror pods, by component name. */
   readonly pods: Readonly<Record<string, MirrorPod | undefined>>;
+  /** Absent without a Node, and unless it was asked for. A string is a call's error. */
+  readonly workloads?: NodeWorkloads | string | undefined;
+}
+
+/** What to read of a node. */
+export interface NodeQuery {
+  readonly node: string;
+  /** The control plane components. */
+  readonly pods: readonly string[];
+  /** Asks for the workloads, and names the DaemonSets that should have a ready pod. */
+  readonly daemonSets?: readonly string[] | undefined;
 }
 
 /** Reads a node and the mirror pods of the named components. */
 export async function readNodeEvidence(
   caller: KubernetesCaller,
   target: KubernetesTarget,
-  { node, pods }: { readonly node: string; readonly pods: readonly string[] },
+  { node, pods, daemonSets }: NodeQuery,
   options?: CallOptions,
 ): Promise<NodeEvidence> {
-  const find = async (collection: string, name: string): Promise<Tree | undefined> => {
-    const path = `${collection}/${encodeURIComponent(name)}`;
+  const read: FindObject = async (path) => {
     const reply = await caller.call(target, { method: "GET", target: path }, options);
     if (reply.status === 404) return undefined;
     assertSuccess(`read ${path}`, target, reply);
     return parseTree(reply.text);
   };
+  const find = (collection: string, name: string) =>
+    read(`${collection}/${encodeURIComponent(name)}`);
   // Sequential, so that the calls share a connection and an unreachable API costs one timeout.
   const object = await find("/api/v1/nodes", node);
   const lease = await find("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases", node);
@@ -55,6 +69,8 @@ export async function readNodeEvidence(
     reason: object === undefined ? "" : readNode(object).reason,
     renewTime: asText(valueAt(lease, "spec", "renewTime")),
     pods: mirrors,
+    workloads: object && daemonSets &&
+      await readNodeWorkloads(read, object, daemonSets).catch(formatError),
   };
 }
 

@@ -22,9 +22,10 @@ import {
   type LinkStatusSpec,
   LinkStatusSpecSchema,
 } from "../proto/gen/talos/resource/network_pb.ts";
-import { type MachineComponents, readComponents, readService } from "./components.ts";
+import { readService } from "./components.ts";
 import { type Installation, type InstallResult, installSystem } from "./install.ts";
 import { type LogCalls, logCalls } from "./logs.ts";
+import { type MachineEvidence, type OutcomeReading, readMachineEvidence } from "./outcomes.ts";
 import { readSchematicId } from "./schematic.ts";
 import { type ProbeCalls, probeCalls } from "./probes.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
@@ -118,8 +119,8 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
   readComponents(
     target: TalosTarget,
     isControlPlane: boolean,
-    options?: TalosCallOptions,
-  ): Promise<MachineComponents>;
+    options?: TalosCallOptions & { readonly outcomes?: OutcomeReading | undefined },
+  ): Promise<MachineEvidence>;
   /** Lists the etcd members as this machine sees them. Throws if etcd is not running. */
   etcdMembers(target: TalosTarget, options?: TalosCallOptions): Promise<readonly EtcdMember[]>;
   /** The status of the machine's own etcd member. Throws if etcd is not running. */
@@ -298,8 +299,8 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
         userDisksToWipe: [...options?.userDisks ?? []],
       }, withTimeout(options));
     },
-    readComponents: (target, isControlPlane, options) =>
-      readComponents(sessions.open(target).state, isControlPlane, withTimeout(options)),
+    readComponents: (target, isControlPlane, { outcomes, ...options } = {}) =>
+      readMachineEvidence(sessions.open(target), isControlPlane, withTimeout(options), outcomes),
     etcdMembers: async (target, options) => {
       const client = await etcdClient(sessions.open(target), options);
       // Without queryLocal, Talos dials only endpoints that it learned from Kubernetes or discovery.

@@ -13,10 +13,13 @@ import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import { codeOf } from "../base/errors.ts";
 import type { Resource } from "../proto/gen/cosi/resource_pb.ts";
 import {
+  APIServerConfigSpecSchema,
   ConfigStatusSpecSchema,
+  ControllerManagerConfigSpecSchema,
   KubeletConfigSpecSchema,
   KubeletSpecSpecSchema,
   NodenameSpecSchema,
+  SchedulerConfigSpecSchema,
   StaticPodSpecSchema,
   StaticPodStatusSpecSchema,
 } from "../proto/gen/talos/resource/k8s_pb.ts";
@@ -38,6 +41,8 @@ export interface KubeletSpec {
   readonly updatedMs: number;
   /** Extra arguments and configuration keys that Talos accepted but could not render. */
   readonly unrendered: readonly string[];
+  /** The image, the arguments and the configuration. Only for comparison: it may hold secrets. */
+  readonly rendered?: unknown;
 }
 
 /** A control plane component as Talos has rendered it. */
@@ -49,6 +54,8 @@ export interface StaticPod {
   readonly versions: Readonly<Record<string, string>>;
   /** False while the pod definition is older than the component's configuration. */
   readonly isRendered: boolean;
+  /** The extra arguments that the pod lacks. Talos keeps the old pod if it denies one of them. */
+  readonly missingFlags?: readonly string[];
   /** The kubelet's report in this boot, up to 15 seconds old. Absent before the first report. */
   readonly status: PodStatus | undefined;
 }
@@ -86,17 +93,29 @@ export interface MachineComponents {
 
 type State = TalosSession["state"];
 
-interface Deadline {
+/** The limits of a call. */
+export interface Deadline {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
 
 /** The resource type of each control plane component's configuration. */
-const POD_CONFIGS: Readonly<Record<string, string>> = {
-  "kube-apiserver": "APIServerConfigs.kubernetes.talos.dev",
-  "kube-controller-manager": "ControllerManagerConfigs.kubernetes.talos.dev",
-  "kube-scheduler": "SchedulerConfigs.kubernetes.talos.dev",
-};
+const POD_CONFIGS = {
+  "kube-apiserver": ["APIServerConfigs", APIServerConfigSpecSchema],
+  "kube-controller-manager": ["ControllerManagerConfigs", ControllerManagerConfigSpecSchema],
+  "kube-scheduler": ["SchedulerConfigs", SchedulerConfigSpecSchema],
+} as const;
+
+type PodName = keyof typeof POD_CONFIGS;
+
+interface PodConfig {
+  /** The version of the resource that the pod is rendered from. */
+  readonly version: string | undefined;
+  readonly extraArgs: Readonly<Record<string, { readonly values: readonly string[] }>>;
+}
+
+/** Limits what a machine can make the server hold. */
+const MAX_LISTED = 1_000;
 
 /** The inputs of the pods' files. Talos joins their versions in this order. */
 const FILE_INPUTS = [
@@ -107,7 +126,7 @@ const FILE_INPUTS = [
   ["AuthenticationConfigs.kubernetes.talos.dev", "authentication-config"],
 ] as const;
 
-const PODS = Object.keys(POD_CONFIGS);
+const PODS = Object.keys(POD_CONFIGS) as PodName[];
 
 /** Reads a service; `undefined` while it is not running. */
 export async function readService(
@@ -176,7 +195,7 @@ async function readKubeletSpec(state: State, deadline: Deadline): Promise<Kubele
   ]);
   if (spec === undefined) return undefined;
   const { extraArgs, extraConfig = {} } = specOf(KubeletConfigSpecSchema, desired);
-  const { args, config = {} } = specOf(KubeletSpecSpecSchema, spec);
+  const { image, args, config = {} } = specOf(KubeletSpecSpecSchema, spec);
   const missingArgs = Object.entries(extraArgs).filter(([flag, { values }]) =>
     values.length > 0 && !args.some((arg) => arg.startsWith(`--${flag}=`))
   );
@@ -187,25 +206,30 @@ async function readKubeletSpec(state: State, deadline: Deadline): Promise<Kubele
   return {
     createdMs: msOf(spec.metadata?.created),
     updatedMs: Math.max(msOf(spec.metadata?.updated), msOf(secrets?.metadata?.updated)),
+    rendered: { image, args, config },
     unrendered: [...missingArgs, ...missingKeys].map(([key]) => key),
   };
 }
 
 async function readPodConfig(
   state: State,
-  name: string,
+  name: PodName,
   deadline: Deadline,
-): Promise<Resource | undefined> {
-  const kind = ["controlplane", POD_CONFIGS[name] ?? ""] as const;
+): Promise<PodConfig> {
+  const [type, schema] = POD_CONFIGS[name];
+  const kind = ["controlplane", `${type}.kubernetes.talos.dev`] as const;
   const [final, plain] = await listOnMachine(state, kind, [`final-${name}`, name], deadline);
   // Talos 1.14 renders the pod from a "final" configuration, which includes the defaults.
-  return final ?? plain;
+  return {
+    version: (final ?? plain)?.metadata?.version,
+    extraArgs: specOf(schema, plain).extraArgs,
+  };
 }
 
 /** @param configs The configuration of each of {@linkcode PODS}. */
 async function readStaticPods(
   state: State,
-  configs: readonly (Resource | undefined)[],
+  configs: readonly PodConfig[],
   nodename: string,
   deadline: Deadline,
 ): Promise<StaticPod[]> {
@@ -223,7 +247,7 @@ async function readStaticPods(
 function staticPodOf(
   name: string,
   definition: Resource,
-  config: Resource | undefined,
+  config: PodConfig | undefined,
   report: Resource | undefined,
 ): StaticPod {
   const { pod } = specOf(StaticPodSpecSchema, definition);
@@ -236,10 +260,25 @@ function staticPodOf(
     name,
     image: textOf(valueAt(pod, "spec", "containers", "0", "image")),
     versions,
-    isRendered: config === undefined ||
-      config.metadata?.version === versions["talos.dev/config-version"],
+    isRendered: config?.version === undefined ||
+      config.version === versions["talos.dev/config-version"],
+    missingFlags: missingFlags(config?.extraArgs ?? {}, valueAt(pod, "spec", "containers", "0")),
     status: report && podStatusOf(specOf(StaticPodStatusSpecSchema, report).podStatus),
   };
+}
+
+/** Talos adds its own values to some lists, so each requested item is looked for. */
+function missingFlags(extraArgs: PodConfig["extraArgs"], container: unknown): string[] {
+  const args = ["command", "args"].flatMap((key) => valueAt(container, key)).map(textOf);
+  const itemsOf = (values: readonly string[]): string[] =>
+    values.flatMap((value) => value.split(",")).map((item) => item.trim()).filter(Boolean);
+  return Object.entries(extraArgs).flatMap(([flag, { values }]) => {
+    const prefix = `--${flag}=`;
+    const rendered = itemsOf(
+      args.flatMap((arg) => arg.startsWith(prefix) ? arg.slice(prefix.length) : []),
+    );
+    return itemsOf(values).every((item) => rendered.includes(item)) ? [] : flag;
+  });
 }
 
 function podStatusOf(status: unknown): PodStatus {
@@ -272,20 +311,29 @@ export async function findOnMachine(
 /** Reads several resources of one type in one call, in the order of their IDs. */
 async function listOnMachine(
   state: State,
-  [namespace, type]: readonly [string, string],
+  kind: readonly [string, string],
   ids: readonly string[],
   deadline: Deadline,
 ): Promise<(Resource | undefined)[]> {
-  const found = new Map<string, Resource | undefined>();
+  const found = await listAllOnMachine(state, kind, deadline);
+  return ids.map((id) => found.find(({ metadata }) => metadata?.id === id));
+}
+
+/** Reads the resources of a type; none if the machine does not have the type. */
+export async function listAllOnMachine(
+  state: State,
+  [namespace, type]: readonly [string, string],
+  deadline: Deadline,
+): Promise<Resource[]> {
+  const found: Resource[] = [];
   try {
     for await (const { resource } of state.list({ namespace, type }, deadline)) {
-      const id = resource?.metadata?.id ?? "";
-      if (ids.includes(id)) found.set(id, resource);
+      if (resource !== undefined && found.push(resource) >= MAX_LISTED) break;
     }
   } catch (error) {
     if (!isAbsence(error)) throw error;
   }
-  return ids.map((id) => found.get(id));
+  return found;
 }
 
 function isAbsence(error: unknown): boolean {

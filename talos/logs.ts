@@ -59,16 +59,24 @@ export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
       };
       const stream = sessions.open(target).machine
         .logs({ ...request, tailLines: TAIL_LINES }, { signal, timeoutMs: CALL_MS });
-      const chunks: Uint8Array[] = [];
-      let size = 0;
-      for await (const { bytes } of stream) {
-        chunks.push(bytes);
-        if ((size += bytes.length) > MAX_BYTES) break;
-      }
-      const lines = Buffer.concat(chunks).subarray(0, MAX_BYTES).toString().split("\n");
-      // A line that is cut may end inside a secret, which could then not be recognized.
-      if (size > MAX_BYTES || lines.at(-1) === "") lines.pop();
-      return lines.slice(-TAIL_LINES);
+      return (await readLines(stream, MAX_BYTES)).slice(-TAIL_LINES);
     },
   };
+}
+
+/** The whole lines in the first bytes of a log. */
+export async function readLines(
+  stream: AsyncIterable<{ readonly bytes: Uint8Array }>,
+  maxBytes: number,
+): Promise<string[]> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const { bytes } of stream) {
+    chunks.push(bytes);
+    if ((size += bytes.length) > maxBytes) break;
+  }
+  const lines = Buffer.concat(chunks).subarray(0, maxBytes).toString().split("\n");
+  // A line that is cut may end inside a secret, which could then not be recognized.
+  if (size > maxBytes || lines.at(-1) === "") lines.pop();
+  return lines;
 }

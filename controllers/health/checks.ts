@@ -15,6 +15,7 @@ import type { NodeEvidence } from "../../kubernetes/node_evidence.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { EtcdMemberStatus } from "../../talos/etcd_member.ts";
 import type { MachineComponents, StaticPod } from "../../talos/components.ts";
+import type { MachineEvidence } from "../../talos/outcomes.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 
 /** The checks that a machine may fail before a change, causes before symptoms. Names are stored. */
@@ -34,14 +35,33 @@ export const TOLERABLE_CHECKS = [
   "node-lease",
 ] as const;
 
+/** The checks of `outcomes.ts`, causes before symptoms. Names are stored. */
+export const OUTCOME_CHECKS = [
+  "node-name",
+  "settings",
+  "node-settings",
+  "diagnostics",
+  "controllers",
+  "pressure",
+  "pods",
+  "daemon-sets",
+] as const;
+
+/** A check that compares a machine with its baseline. */
+export type OutcomeCheck = (typeof OUTCOME_CHECKS)[number];
+
 /** A health check. A failure of `talos-api` is never tolerated. */
-export type Check = "talos-api" | (typeof TOLERABLE_CHECKS)[number];
+export type Check = "talos-api" | (typeof TOLERABLE_CHECKS)[number] | OutcomeCheck;
 
 /** A failed check. */
 export interface Finding {
   readonly check: Check;
   /** Names the component, for example `kubelet is not running`. */
   readonly message: string;
+  /** In an outcome check: the pod, condition, controller or setting that is at fault. */
+  readonly item?: string;
+  /** A slow start looks the same. */
+  readonly isStarting?: boolean;
   /** A call failed, or an outage elsewhere explains the finding. The machine may well be healthy. */
   readonly isInconclusive?: boolean;
   /** The server has no session with the machine. */
@@ -54,7 +74,9 @@ export interface Finding {
 export interface Evidence {
   readonly isControlPlane: boolean;
   readonly live: LiveStatus | undefined;
-  readonly components: MachineComponents | string;
+  readonly components: MachineEvidence | string;
+  /** The applied configuration, without secrets. */
+  readonly config?: string | undefined;
   readonly etcd?: EtcdMemberStatus | string | undefined;
   readonly node?: NodeEvidence | string | undefined;
   /** `/readyz` of the machine's own API server. */
@@ -80,7 +102,7 @@ const CONDITION_CHECKS: ReadonlyMap<string, Check> = new Map([
 ]);
 
 /** Limits stored messages, because parts of them come from machines and clusters. */
-const MAX_MESSAGE_LENGTH = 240;
+export const MAX_MESSAGE_LENGTH = 240;
 
 /** Whether the machine runs its configuration, as opposed to rebooting or being in maintenance. */
 export function isBooted(live: LiveStatus | undefined): live is LiveStatus {

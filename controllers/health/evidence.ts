@@ -5,6 +5,7 @@
 import { formatError } from "../../base/errors.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { ownApiServer } from "../cluster/kubernetes_target.ts";
@@ -24,6 +25,8 @@ export interface Subject {
   readonly target: TalosTarget | undefined;
   /** Absent for a cluster without control planes. */
   readonly cluster: KubernetesTarget | undefined;
+  /** Also collects the outcomes: for a new baseline, or to compare them with this one. */
+  readonly baseline?: OutcomeBaseline | "new" | undefined;
 }
 
 /** The deadline of one call, in ms. A machine that is slower counts as unreachable for now. */
@@ -32,7 +35,7 @@ const CALL_MS = 5_000;
 /** Collects evidence. A failed call is evidence too, so only an abort throws. */
 export async function collectEvidence(
   { talos, kubernetes }: EvidencePorts,
-  { isControlPlane, live, target, cluster }: Subject,
+  { isControlPlane, live, target, cluster, baseline }: Subject,
   signal: AbortSignal,
 ): Promise<Evidence> {
   if (target === undefined || !isBooted(live)) return { isControlPlane, live, components: "" };
@@ -41,15 +44,17 @@ export async function collectEvidence(
     return formatError(error);
   };
   const options = { signal, timeoutMs: CALL_MS };
+  const outcomes = baseline === "new" ? "before" : baseline && "after";
   const [components, etcd] = await Promise.all([
-    talos.readComponents(target, isControlPlane, options).catch(asText),
+    talos.readComponents(target, isControlPlane, { ...options, outcomes }).catch(asText),
     isControlPlane ? talos.etcdStatus(target, options).catch(asText) : undefined,
   ]);
   const evidence = { isControlPlane, live, components, etcd };
   if (typeof components === "string" || cluster === undefined) return evidence;
   const api = isControlPlane ? ownApiServer(cluster, target.address) : cluster;
   const { nodename, registersNode, staticPods } = components;
-  const query = { node: nodename, pods: staticPods.map(({ name }) => name) };
+  const daemonSets = baseline === "new" ? [] : baseline?.daemonSets;
+  const query = { node: nodename, daemonSets, pods: staticPods.map(({ name }) => name) };
   const node = !registersNode
     ? undefined
     : nodename === ""

@@ -13,6 +13,7 @@ import type { Clock } from "../../base/clock.ts";
 import { group, one, parent, quiet, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
 import type { OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -21,7 +22,8 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kuber
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
 import { evaluate, type Evidence, type Finding, type Observation, regressions } from "./checks.ts";
-import { collectEvidence, type EvidencePorts } from "./evidence.ts";
+import { collectEvidence, type EvidencePorts, type Subject } from "./evidence.ts";
+import { baselineOf, hasFailedCall, withOutcomes } from "./outcomes.ts";
 import { advance, type Progress, type Verdict } from "./stabilization.ts";
 
 /** The external dependencies of the health gate. */
@@ -32,6 +34,7 @@ export interface HealthPorts extends EvidencePorts {
 const INPUTS = {
   member: one(ClusterMachine),
   machine: one(Machine),
+  applied: one(ClusterMachineConfigStatus),
   live: LIVE_STATUS,
   target: TARGET,
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
@@ -131,7 +134,12 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
   const tracked = new Map<string, Tracked>();
   const failing = new Map<string, { readonly sinceMs: number; readonly observedMs: number }>();
   const track = async (id: string, gated: GatedChange, ...rest: [HealthReader, AbortSignal]) => {
-    const { observation, boot, stabilizationMs } = await observe(ports, id, ...rest);
+    const { observation, boot, stabilizationMs } = await observe(
+      ports,
+      id,
+      ...rest,
+      gated.baseline,
+    );
     const { change, tolerated = [] } = gated;
     const nowMs = ports.clock.nowMs();
     prune(tracked, nowMs);
@@ -155,21 +163,25 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
     inspect: async (id, reader, signal) =>
       (await observe(ports, id, reader, signal)).observation.findings,
     baseline: async (id, reader, signal) => {
-      const { observation: { findings }, stabilizationMs } = await observe(
+      const { evidence, observation: { findings }, stabilizationMs } = await observe(
         ports,
         id,
         reader,
         signal,
+        "new",
       );
+      const outcomes = baselineOf(evidence);
       const nowMs = ports.clock.nowMs();
       prune(failing, nowMs);
       const { sinceMs = nowMs } = failing.get(id) ?? {};
       failing.delete(id);
       // Without a CNI no Node is ready, and the other checks still guard the change.
-      if (findings.every(({ check }) => check === "node")) return { findings, isSettled: true };
+      if (findings.every(({ check }) => check === "node") && !hasFailedCall(evidence)) {
+        return { findings, outcomes, isSettled: true };
+      }
       failing.set(id, { sinceMs, observedMs: nowMs });
       const settleMs = Math.max(2 * stabilizationMs, MIN_SETTLE_MS);
-      return { findings, isSettled: Math.abs(nowMs - sinceMs) >= settleMs };
+      return { findings, outcomes, isSettled: Math.abs(nowMs - sinceMs) >= settleMs };
     },
     assess,
     check: async (...request) => (await assess(...request)).verdict,
@@ -198,21 +210,27 @@ export async function observe(
   id: string,
   reader: HealthReader,
   signal: AbortSignal,
+  baseline?: Subject["baseline"],
 ): Promise<
   { evidence: Evidence; observation: Observation; boot: string; stabilizationMs: number }
 > {
   const { labels = {} } = (await reader.find(ClusterMachine, id))?.metadata ?? {};
   const facts = await readInputs(INPUTS, { metadata: { id, labels } }, reader);
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  const evidence = await collectEvidence(ports, {
+  const collected = await collectEvidence(ports, {
+    baseline,
     isControlPlane,
     live: facts.machine?.spec.connected === true ? facts.live : undefined,
     target: facts.target,
     cluster: await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader),
   }, signal);
+  const evidence = { ...collected, config: facts.applied?.spec.redactedCurrentMachineConfig };
+  const observation = evaluate(evidence);
   return {
     evidence,
-    observation: evaluate(evidence),
+    observation: typeof baseline === "object"
+      ? withOutcomes(observation, evidence, baseline)
+      : observation,
     boot: facts.target?.boot ?? "",
     stabilizationMs: stabilizationMsOf(facts.maintenance?.spec, isControlPlane),
   };

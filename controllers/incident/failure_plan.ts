@@ -3,7 +3,7 @@
 /**
  * Decides whether a changed machine has failed the health gate, and on which evidence.
  *
- * The result is only reported. Whether the machine keeps its rollout slot does not depend on it.
+ * Whether the machine keeps its rollout slot does not depend on the result.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_
 import type { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { FAILED_MS, isGateOverdue } from "../config/apply/return_plan.ts";
-import { type Check, regressions } from "../health/checks.ts";
+import { type Check, OUTCOME_CHECKS, regressions } from "../health/checks.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import {
   type Counters,
@@ -29,6 +29,7 @@ import {
   hasRecovered,
   type Sample,
 } from "./crash_loops.ts";
+import { type Faults, findLastingFault, trackFaults } from "./lasting_faults.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 type Failure = Pick<
@@ -40,6 +41,9 @@ type Failure = Pick<
 export interface Watch {
   readonly counters: Counters;
   readonly sample: Sample;
+  readonly faults: Faults;
+  /** The machine has rebooted for this configuration, or has failed with an earlier one. */
+  readonly isRecovering: boolean;
   /** When Talos was first seen to have finished its boot. */
   readonly runningMs?: number | undefined;
   /** Since when a probe fails. */
@@ -80,6 +84,11 @@ const LOGS: Readonly<Partial<Record<Check | "container" | "pull", string>>> = {
   "kube-apiserver-readyz": "kube-apiserver",
   "kube-controller-manager": "kube-controller-manager",
   "kube-scheduler": "kube-scheduler",
+  "settings": "controller-runtime",
+  "node-settings": "controller-runtime",
+  "controllers": "controller-runtime",
+  "pressure": "kubelet",
+  "pods": "kubelet",
   "container": "cri",
   "pull": "cri",
 };
@@ -101,11 +110,18 @@ export function advanceWatch(
   before: Watch | undefined,
   status: Status,
   sample: Sample,
-  facts: Pick<FailureFacts, "verification" | "live" | "nowMs">,
+  facts: Pick<FailureFacts, "verification" | "live" | "nowMs" | "tolerated" | "current">,
 ): Watch {
-  const { live, nowMs } = facts;
+  const { live, tolerated, current, nowMs } = facts;
   return {
     sample,
+    faults: trackFaults(
+      before?.faults ?? new Map(),
+      regressions(sample.findings, tolerated),
+      nowMs,
+    ),
+    isRecovering: before?.isRecovering ??
+      (status.spec.preRebootBootId !== "" || current !== undefined),
     counters: countExits(before?.counters ?? new Map(), sample, nowMs),
     runningMs: live?.stage === Stage.MACHINE_STAGE_RUNNING ? before?.runningMs ?? nowMs : undefined,
     probeFailedMs: failedProbe(status, facts) && (before?.probeFailedMs ?? nowMs),
@@ -170,6 +186,8 @@ function findFailure(
   ) {
     return stored;
   }
+  const outcome = findFailedOutcome(stored, watch);
+  if (outcome !== undefined) return outcome;
   const probe = failedProbe(status, facts);
   if (
     probe &&
@@ -189,6 +207,26 @@ function findFailure(
     component: pod?.status?.reason && !pod.status.exitedContainer ? "cri" : log,
     summary: "the health gate fails",
     detail: "",
+  };
+}
+
+function findFailedOutcome(
+  stored: Failure | undefined,
+  watch: Watch | undefined,
+): Failure | undefined {
+  if (stored?.evidence === Evidence.OUTCOME) {
+    const isDisproved = watch?.faults.size === 0 &&
+      !watch.sample.findings.some(({ check }) =>
+        check === "talos-api" || OUTCOME_CHECKS.some((each) => each === check)
+      );
+    return isDisproved ? undefined : stored;
+  }
+  const finding = watch && findLastingFault(watch.faults, watch.isRecovering);
+  return finding && {
+    evidence: Evidence.OUTCOME,
+    component: LOGS[finding.check] ?? "",
+    summary: `the ${finding.check} check fails`,
+    detail: finding.message,
   };
 }
 

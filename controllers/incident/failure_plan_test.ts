@@ -54,7 +54,7 @@ function reports(at: (second: number) => Moment, tolerated: string[] = [], secon
         ...{ name, image: "", versions: {}, isRendered: true },
         status: { restarts, isReady: !isDown, reason: isDown ? "CrashLoopBackOff" : "" },
       })),
-    }, facts);
+    }, { ...facts, current });
     const plan = planFailure(status, { ...facts, watch, current });
     current = plan.kind === "write" ? fakeResource(HealthGateFailure, "a", plan.spec) : undefined;
     const summary = current?.spec.configSha256 ? current.spec.summary : "";

@@ -79,7 +79,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
         return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
       }
       const [{ evidence: { components }, observation: { findings } }, exits] = await Promise.all([
-        observe(ports, id, reader, signal),
+        observe(ports, id, reader, signal, slotState.slot?.baseline),
         live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
       ]);
       const { staticPods: pods = [], nodename: node = "" } = typeof components === "string"
@@ -90,7 +90,11 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
         ports.clock.nowMs(),
       ];
       const before = watches.get(id)?.key === key ? watches.get(id) : undefined;
-      const next = advanceWatch(before, status, { findings, exits, pods }, { ...inputs, nowMs });
+      const next = advanceWatch(before, status, { findings, exits, pods }, {
+        ...inputs,
+        tolerated,
+        nowMs,
+      });
       watches.set(id, { ...next, key, node });
       return { tolerated, watch: watches.get(id), nowMs };
     },
@@ -129,7 +133,10 @@ async function readExcerpt(
   const config = lines.length > 0 ? await talos.readConfiguration(target, { signal }) : undefined;
   if (config === undefined) return undefined;
   const secrets = secretsOfConfig(config);
-  return excerptOf(lines, {
+  // Other controllers may have been failing all along.
+  const controller = watch.sample.findings.find(({ check }) => check === "controllers")?.item;
+  const own = lines.filter((line) => line.includes(`"controller": "${controller}"`));
+  return excerptOf(own.length > 0 ? own : lines, {
     hasExited: evidence === Evidence.CRASH_LOOP,
     mask: (line) => redactLogLine(target.machineId, maskValues(line, secrets)),
   });

@@ -81,6 +81,10 @@ function shorten(line: string, length: number): string {
 function messageOf(line: string): string {
   const { msg, err, error = err } = parseJson(line) as Record<string, unknown> | null ?? {};
   if (typeof msg === "string") return typeof error === "string" ? `${msg}: ${error}` : msg;
+  const failure = parseJson(/ controller failed (\{.*)/.exec(line)?.[1] ?? "") as {
+    error?: unknown;
+  } | undefined;
+  if (typeof failure?.error === "string") return failure.error;
   const text = line.replace(KLOG_PREFIX, "").replace(/^Error: /, "");
   const cause = parseJson(text.replace(/^"command failed" err=/, ""));
   return typeof cause === "string" ? cause : text;

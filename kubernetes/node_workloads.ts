@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads how a node and its pods fare, for the outcome checks of the health gate. @module */
+
+import { asText, asTree, asTrees, type Tree, valueAt } from "./objects.ts";
+
+/** A pod that is on a node, or a DaemonSet's pod that waits to be scheduled there. */
+export interface NodePod {
+  /** `NAMESPACE/NAME`. */
+  readonly name: string;
+  readonly uid: string;
+  /** The controller, as `NAMESPACE/NAME`; empty without one. */
+  readonly owner: string;
+  /** `NAMESPACE/NAME/REVISION`; empty for other pods. */
+  readonly daemonSet: string;
+  readonly phase: string;
+  readonly isReady: boolean;
+  /** Why the pod or one of its containers does not run, such as `OutOfcpu` or `CrashLoopBackOff`. */
+  readonly reason: string;
+  /** The reason is that of the whole pod, and not the exit of a container. */
+  readonly isEndedByKubelet: boolean;
+  /** The kubelet rejected it for lack of a resource, of which the node has more by now. */
+  readonly hasCapacityGrown: boolean;
+  readonly restarts: number;
+  /** A container keeps exiting, and will have outlived its last run at this time of the machine. */
+  readonly unstableUntilMs: number;
+}
+
+/** The state of a node and its pods. */
+export interface NodeWorkloads {
+  /** The conditions that report a problem, such as `DiskPressure`. */
+  readonly pressure: readonly string[];
+  /** `label KEY=VALUE` and `taint KEY=VALUE:EFFECT`. */
+  readonly settings: readonly string[];
+  readonly allocatable: Tree;
+  readonly osImage: string;
+  /** Terminating pods are left out. */
+  readonly pods: readonly NodePod[];
+  /** The requested DaemonSets that are unready here and on most other nodes. */
+  readonly downElsewhere: readonly string[];
+}
+
+/** Reads the object at an API path; `undefined` if there is none. */
+export type FindObject = (path: string) => Promise<Tree | undefined>;
+
+/** The kubelet forgets the crashes of a container that has run for this long. */
+const STABLE_RUN_MS = 10 * 60_000;
+
+/**
+ * Reads the pods of a node. Each of `daemonSets` costs further calls only while it has no ready pod
+ * there.
+ */
+export async function readNodeWorkloads(
+  find: FindObject,
+  node: Tree,
+  daemonSets: readonly string[],
+): Promise<NodeWorkloads> {
+  const name = asText(valueAt(node, "metadata", "name"));
+  const allocatable = asTree(valueAt(node, "status", "allocatable"));
+  // Resource version 0 reads the API server's watch cache, which has an index by node, and not etcd.
+  const list = async (path: string, on: string): Promise<NodePod[]> => {
+    const selector = encodeURIComponent(`spec.nodeName=${on}`);
+    return asTrees((await find(`${path}resourceVersion=0&fieldSelector=${selector}`))?.items)
+      .filter((pod) => nodeOf(pod) === name && !valueAt(pod, "metadata", "deletionTimestamp"))
+      .map((pod) => readNodePod(pod, allocatable));
+  };
+  const pods = await list("/api/v1/pods?", name);
+  const podsOf = (id: string): NodePod[] => pods.filter(({ daemonSet }) => daemonSet === id);
+  if (daemonSets.some((id) => podsOf(id).length === 0)) {
+    pods.push(...await list("/api/v1/pods?labelSelector=controller-revision-hash&", ""));
+  }
+  const downElsewhere: string[] = [];
+  for (const id of new Set(daemonSets)) {
+    if (podsOf(id).every(({ isReady }) => isReady)) continue;
+    const [namespace, owner] = id.split("/").map(encodeURIComponent);
+    const found = await find(`/apis/apps/v1/namespaces/${namespace}/daemonsets/${owner}`);
+    const { desiredNumberScheduled = 0, numberReady = 0 } = asTree(found?.status);
+    if (2 * Number(numberReady) < Number(desiredNumberScheduled) - 1) downElsewhere.push(id);
+  }
+  return {
+    pressure: asTrees(valueAt(node, "status", "conditions")).filter(({ status }) =>
+      status === "True"
+    )
+      .map(({ type }) => asText(type)).filter((type) =>
+        /^(?:Memory|Disk|PID)Pressure$|^NetworkUnavailable$/.test(type)
+      ),
+    settings: [
+      ...Object.entries(asTree(valueAt(node, "metadata", "labels"))).map(([key, value]) =>
+        `label ${key}=${value}`
+      ),
+      ...asTrees(valueAt(node, "spec", "taints")).map(({ key, value, effect }) =>
+        `taint ${key}=${asText(value)}:${effect}`
+      ),
+    ],
+    allocatable,
+    osImage: asText(valueAt(node, "status", "nodeInfo", "osImage")),
+    pods,
+    downElsewhere,
+  };
+}
+
+/** Until a DaemonSet's pod is scheduled, only its affinity names its node. */
+function nodeOf({ spec }: Tree): string {
+  const required = valueAt(
+    spec,
+    "affinity",
+    "nodeAffinity",
+    "requiredDuringSchedulingIgnoredDuringExecution",
+  );
+  const [term] = asTrees(valueAt(required, "nodeSelectorTerms"));
+  return asText(valueAt(spec, "nodeName")) || String(asTrees(term?.matchFields)[0]?.values ?? "");
+}
+
+function readNodePod(pod: Tree, allocatable: Tree): NodePod {
+  const { namespace, name, uid, labels, ownerReferences } = asTree(pod.metadata);
+  const status = asTree(pod.status);
+  const controller = asTrees(ownerReferences).find((each) => each.controller === true);
+  const owner = controller === undefined ? "" : `${namespace}/${controller.name}`;
+  const revision = asText(valueAt(labels, "controller-revision-hash"));
+  const condition = (type: string) => asTrees(status.conditions).find((each) => each.type === type);
+  const containers = [status.initContainerStatuses, status.containerStatuses].flatMap(asTrees);
+  const reasons = [
+    status.reason,
+    condition("PodScheduled")?.reason,
+    ...containers.map(({ state }) => valueAt(state, "waiting", "reason")),
+    ...containers.map(({ state }) => valueAt(state, "terminated", "reason")),
+  ];
+  return {
+    name: `${namespace}/${name}`,
+    uid: asText(uid),
+    owner,
+    daemonSet: controller?.kind === "DaemonSet" ? `${owner}/${revision}` : "",
+    phase: asText(status.phase),
+    isReady: status.phase === "Running" && condition("Ready")?.status === "True",
+    reason:
+      reasons.map(asText).find((each) => each !== "Completed" && /^[\w./-]{1,80}$/.test(each)) ??
+        "",
+    isEndedByKubelet: Boolean(status.reason),
+    hasCapacityGrown: hasCapacityGrown(asText(status.message), allocatable),
+    restarts: containers.reduce((sum, { restartCount }) => sum + (Number(restartCount) || 0), 0),
+    unstableUntilMs: Math.max(0, ...containers.map(unstableUntilMs)),
+  };
+}
+
+/** Only the kubelet's message has the capacity at the time of a rejection; for CPUs in thousandths. */
+function hasCapacityGrown(rejection: string, allocatable: Tree): boolean {
+  const [, resource = "", capacity] =
+    /resource: (\S+), requested: \d+, used: \d+, capacity: (\d+)/.exec(rejection) ?? [];
+  const [, digits, prefix = "", isBinary] =
+    /^(\d+)([mkKMGTPE])?(i)?$/.exec(asText(allocatable[resource])) ?? [];
+  const exponent = prefix === "m" ? -1 : " KMGTPE".indexOf(prefix.toUpperCase());
+  const amount = Number(digits) * (isBinary ? 1024 : 1000) ** exponent;
+  return Math.round(amount * (resource === "cpu" ? 1000 : 1)) > Number(capacity);
+}
+
+/** A container without a readiness probe is ready between two crashes. */
+function unstableUntilMs({ state, lastState, restartCount }: Tree): number {
+  const { reason, startedAt, finishedAt } = asTree(valueAt(lastState, "terminated"));
+  const runMs = Date.parse(asText(finishedAt)) - Date.parse(asText(startedAt));
+  // "Unknown" is the end of a container in a reboot.
+  const isLooping = Number(restartCount) >= 2 && reason !== "Unknown" && runMs < STABLE_RUN_MS;
+  return isLooping && Date.parse(asText(valueAt(state, "running", "startedAt"))) + 1.5 * runMs || 0;
+}
