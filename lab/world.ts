@@ -60,6 +60,8 @@ export interface PeerApi {
 
 /** One emulated cluster. */
 export interface ClusterWorld {
+  /** Whether a control plane has deployed a pod network. */
+  hasTalosCni?: boolean;
   readonly etcd: EtcdCluster;
   readonly content: EtcdContent;
   readonly nodes: NodeTable;

@@ -44,7 +44,9 @@ export function logHandlers(boot: Boot): Partial<Handlers<typeof MachineService>
         yield { bytes: encoder.encode(formatKernelLine(line)) };
       }
     },
-    logsContainers: () => ({ messages: [{ ids: ["kernel", ...boot.services.keys()].sort() }] }),
+    logsContainers: () => ({
+      messages: [{ ids: ["controller-runtime", "kernel", ...boot.services.keys()].sort() }],
+    }),
     logs: async function* (request, { signal }) {
       const { id, namespace, follow, tailLines } = request;
       if (namespace === "system" && id === "kernel") {
@@ -84,6 +86,7 @@ type Log = () => readonly { readonly output: string }[];
 
 /** A service's log has only the output of its process. State changes are in its events. */
 function serviceLog(boot: Boot, id: string): Log {
+  if (id === "controller-runtime") return () => boot.kubernetes.controllerLog;
   if (!boot.services.has(id)) throw new CodedError("unknown", `log "${id}" was not registered`);
   const error = id === "cri" ? sandboxError(boot.config?.documents ?? []) : undefined;
   const more = error ? [{ output: sandboxOutput(error, boot.core.clock.nowMs()) }] : [];

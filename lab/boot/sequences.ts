@@ -33,6 +33,8 @@ import { runExposer } from "../kubernetes/exposer.ts";
 import { runKubelet } from "../kubernetes/kubelet.ts";
 import { monitorNodes, reportNode, watchNode } from "../kubernetes/node.ts";
 import { CONTROL_PLANE_PODS } from "../kubernetes/runtime.ts";
+import { restartControllers } from "../kubernetes/controllers.ts";
+import { reportDiagnostics } from "../kubernetes/node_faults.ts";
 import { renderSpecs } from "../kubernetes/specs.ts";
 import { pollManifests, pollPodStatuses, runStaticPod } from "../kubernetes/static_pods.ts";
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
@@ -199,6 +201,8 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
     spawn("kubernetes api", () => runApiServer(boot, cluster));
     spawn("node lifecycle", () => monitorNodes(boot, cluster));
   }
+  spawn("controllers", () => restartControllers(boot));
+  spawn("diagnostics", () => reportDiagnostics(boot, cluster));
   spawn("exposer", () => runExposer(boot, cluster));
   spawn("kubernetes specs", () => renderSpecs(boot, cluster));
   const real = cluster.real?.nodes;

@@ -31,6 +31,11 @@ export const REAL_MS = {
   /** The first and the longest delay of CrashLoopBackOff and ImagePullBackOff. */
   firstBackOff: 10_000,
   longestBackOff: 300_000,
+  /** The first and the longest delay before Talos restarts a controller. */
+  firstControllerBackOff: 500,
+  longestControllerBackOff: 60_000,
+  /** From a problem to its diagnostic, which needs two runs of a check. */
+  diagnostic: 60_000,
   /** Between two attempts of a check of `talosctl health`. */
   healthCheckRetry: 5_000,
   nodeLeaseRenewal: 10_000,

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Kubernetes components and etcd exit at their start when they get a flag they do not know. @module */
+/** The flags that a component does not know and exits on, and those that Talos denies. @module */
 
 import { parseRelease } from "../../lang/version.ts";
+import { isRecentTalos } from "../versions.ts";
 import {
   API_SERVER_FLAGS,
   CONTROLLER_MANAGER_FLAGS,
@@ -45,4 +46,29 @@ export function flagError(
       : `Error: unknown flag: --${flag}`;
   }
   return undefined;
+}
+
+/** The flags that Talos sets itself and denies in `extraArgs`. Its validation accepts them. */
+const DENIED: Readonly<Record<Exclude<Program, "etcd">, string>> = {
+  "kube-apiserver": `authorization-config client-ca-file encryption-provider-config etcd-cafile
+    etcd-certfile etcd-keyfile etcd-servers kubelet-client-certificate kubelet-client-key
+    proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file
+    service-account-key-file service-account-signing-key-file tls-cert-file tls-private-key-file`,
+  "kube-controller-manager": `authentication-kubeconfig authorization-kubeconfig
+    cluster-signing-cert-file cluster-signing-key-file root-ca-file service-account-private-key-file`,
+  "kube-scheduler": "authentication-kubeconfig authorization-kubeconfig config kubeconfig",
+  kubelet: `bootstrap-kubeconfig cert-dir config container-runtime container-runtime-endpoint
+    kubeconfig`,
+};
+
+/** The error with which a version of Talos fails to render a component; `undefined` if it renders. */
+export function denialOf(
+  program: keyof typeof DENIED,
+  talosVersion: string,
+  flags: Iterable<string>,
+): string | undefined {
+  const denied = DENIED[program].split(/\s+/);
+  if (program === "kube-apiserver" && isRecentTalos(talosVersion)) denied.push("tls-min-version");
+  const flag = [...flags].find((each) => denied.includes(each));
+  return flag && `extra arg "${flag}" is not allowed`;
 }

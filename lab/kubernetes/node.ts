@@ -7,7 +7,6 @@
  * @module
  */
 
-import { asText, valueAt } from "../../kubernetes/objects.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { publishNodeStatus } from "../network/network.ts";
@@ -15,13 +14,11 @@ import { untilAny } from "../signal.ts";
 import { publishStatus } from "../boot/status.ts";
 import { REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import type { ApiServerTrust, ClusterWorld } from "../world.ts";
-import { versionOf } from "./components.ts";
 import { wantedMetadataOf } from "./node_specs.ts";
+import { CNI, versionOf } from "./components.ts";
+import { pressureOf } from "./node_faults.ts";
 import type { NodeRecord, NodeSpec } from "./node_table.ts";
 import type { KubeletSpec } from "./runtime.ts";
-
-/** The DaemonSets that install a pod network. */
-const CNI = /^DaemonSet\/.*(?:antrea|calico|canal|cilium|cni|flannel|kube-router)/;
 
 /** An API server that the kubelet trusts, and that accepts the kubelet's client certificate. */
 function usableApiServer(boot: Boot, cluster: ClusterWorld): ApiServerTrust | undefined {
@@ -87,25 +84,23 @@ async function postStatus(
   }
   while (isConnected()) {
     const [{ pods }, { config }] = [kubernetes, boot];
-    const isReady = hasPodNetwork(boot, cluster);
+    const isReady = hasPodNetwork(cluster);
     post();
     if (nodes.find(name)?.isReady !== isReady) nodes.edit(name, { isReady });
     await untilAny(
       [core.changed, changed, objects.changed, nodes],
       () =>
         !isConnected() || isAbandoned() || kubernetes.pods !== pods || boot.config !== config ||
-        !isReady && hasPodNetwork(boot, cluster),
+        !isReady && hasPodNetwork(cluster),
       signal,
     );
   }
 }
 
-/** With `cni.name: none` no Node is Ready until the user has installed a pod network. */
-function hasPodNetwork({ config }: Boot, { objects, real }: ClusterWorld): boolean {
-  const isLeftToUser = config?.documents.some(({ value }) =>
-    asText(valueAt(value, "cluster", "network", "cni", "name")) === "none"
-  );
-  return !isLeftToUser || real !== undefined || objects.all.keys().some((key) => CNI.test(key));
+/** No Node is Ready until Talos or the user has installed a pod network. */
+function hasPodNetwork({ hasTalosCni, objects, real }: ClusterWorld): boolean {
+  return hasTalosCni || real !== undefined ||
+    objects.all.keys().some((key) => key.startsWith("DaemonSet/") && CNI.test(key));
 }
 
 function nodeOf(boot: Boot, { nodeName, image }: KubeletSpec): NodeSpec {
@@ -119,6 +114,7 @@ function nodeOf(boot: Boot, { nodeName, image }: KubeletSpec): NodeSpec {
     registersTaints: talosMinor(boot.version) >= 14,
     isControlPlane: isControlPlane(boot),
     kubeletVersion: versionOf(image),
+    pressure: pressureOf(boot),
     osImage: `Talos (${boot.version})`,
     staticPods: [...boot.kubernetes.pods.values()],
   };

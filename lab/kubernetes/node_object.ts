@@ -9,6 +9,9 @@ import type { NodeRecord, StaticPod } from "./node_table.ts";
 /** The kubelet's default limit. */
 const CAPACITY = { pods: "110" };
 
+const NO_NETWORK = "container runtime network not ready: NetworkReady=false " +
+  "reason:NetworkPluginNotReady message:Network plugin returns error: cni plugin not initialized";
+
 /** The Node object. */
 export function renderNode(node: NodeRecord, nowMs: number) {
   const { spec } = node;
@@ -54,9 +57,10 @@ export function renderNode(node: NodeRecord, nowMs: number) {
           : isSilent
           ? "NodeStatusUnknown"
           : "KubeletNotReady",
+        ...ready === "False" && { message: NO_NETWORK },
         lastHeartbeatTime: timestamp(node.silentSinceMs ?? nowMs),
         lastTransitionTime: timestamp(node.transitionMs ?? node.createdMs),
-      }],
+      }, ...(spec.pressure ?? []).map((type) => ({ type, status: "True" }))],
       nodeInfo: {
         kubeletVersion: spec.kubeletVersion,
         osImage: spec.osImage,

@@ -43,6 +43,8 @@ export interface NodeSpec {
   /** The kubelet's version, with the `v` prefix. */
   readonly kubeletVersion: string;
   readonly osImage: string;
+  /** Conditions such as `DiskPressure`. */
+  readonly pressure?: readonly string[];
   readonly staticPods?: readonly StaticPod[];
 }
 

@@ -13,6 +13,7 @@ import { ConfigStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import type { Boot } from "../boot/boot.ts";
 import { isRecentTalos } from "../versions.ts";
+import { setControllerError } from "./controllers.ts";
 
 /** Each input's resource type and ID, its document kind, and its field under `cluster.apiServer`. */
 const INPUTS = [
@@ -74,14 +75,17 @@ export function renderPodFiles(boot: Boot): void {
     },
   );
   const unknown = unknownAuditField(documents);
-  if (unknown !== undefined) {
-    return boot.kernelLog.write(
-      "error",
-      "[talos] controller failed: k8s.RenderConfigsStaticPodController: error unmarshaling audit " +
-        `policy configuration: strict decoding error: unknown field "${unknown}"`,
-    );
-  }
-  const scheduler = resources.versionOf("SchedulerConfigs.kubernetes.talos.dev", "kube-scheduler");
+  setControllerError(
+    boot,
+    "k8s.RenderConfigsStaticPodController",
+    unknown &&
+      `error unmarshaling audit policy configuration: strict decoding error: unknown field "${unknown}"`,
+  );
+  if (unknown !== undefined) return;
+  const scheduler = resources.versionOf(
+    "SchedulerConfigs.kubernetes.talos.dev",
+    isRecentTalos(boot.version) ? "final-kube-scheduler" : "kube-scheduler",
+  );
   const version = [admission, audit, authorization, scheduler, authentication].join("");
   const status = create(ConfigStatusSpecSchema, { ready: true, version });
   resources.put(

@@ -35,13 +35,24 @@ export function renderPod(pod: PodRecord) {
       ...(endsSinceMs === undefined
         ? {}
         : { deletionTimestamp: new Date(endsSinceMs).toISOString() }),
-      ownerReferences: [{ kind: owner, name: owner === "Node" ? node : name, controller: true }],
+      ownerReferences: [{
+        kind: owner,
+        name: owner === "Node" ? node : name.replace(`-${node}`, ""),
+        controller: true,
+      }],
     },
     spec: {
       ...node !== "" && { nodeName: node },
       containers: containers.map(({ name, image }) => ({ name, image })),
     },
-    status: node === "" ? { phase: "Pending" } : { phase: "Running", containerStatuses: statuses },
+    status: node === "" ? { phase: "Pending" } : {
+      phase: "Running",
+      conditions: [{
+        type: "Ready",
+        status: statuses.every(({ ready }) => ready) ? "True" : "False",
+      }],
+      containerStatuses: statuses,
+    },
   };
 }
 

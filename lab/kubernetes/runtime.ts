@@ -59,6 +59,9 @@ export interface KubernetesRuntime {
   isNodeReady: boolean | undefined;
   /** Whether Talos has read the control plane addresses from Kubernetes. */
   hasEndpoints: boolean;
+  /** The errors of Talos's failing controllers, by name. */
+  controllerErrors: ReadonlyMap<string, string>;
+  controllerLog: readonly { readonly output: string }[];
 }
 
 /** The state at power-on. */
@@ -74,5 +77,7 @@ export function createKubernetesRuntime(): KubernetesRuntime {
     podStatuses: [],
     isNodeReady: undefined,
     hasEndpoints: false,
+    controllerErrors: none,
+    controllerLog: [],
   };
 }

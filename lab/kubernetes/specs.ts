@@ -24,7 +24,10 @@ import { encodeSpec } from "../resources/resource_store.ts";
 import { pause, REAL_MS, scaled } from "../boot/timing.ts";
 import { isRecentTalos } from "../versions.ts";
 import type { ClusterWorld } from "../world.ts";
-import { componentOf, publishManifests, sectionOf } from "./components.ts";
+import { CNI, componentOf, publishManifests, sectionOf } from "./components.ts";
+import { setControllerError } from "./controllers.ts";
+import { denialOf } from "./flags.ts";
+import { publishNodeIp } from "./node_faults.ts";
 import { renderPodFiles } from "./pod_files.ts";
 import { CONTROL_PLANE_PODS, type PodManifest, type PodName } from "./runtime.ts";
 
@@ -49,11 +52,32 @@ export async function renderSpecs(boot: Boot, cluster: ClusterWorld): Promise<vo
     if (isControlPlane(boot)) {
       renderStaticPods(boot);
       publishManifests(boot, cluster);
+      deployCni(boot, cluster);
     }
     boot.core.changed.fire();
     await boot.core.changed.until(() => boot.config !== config || etcd() !== service, boot.signal);
     await pause(boot, scaled(boot, REAL_MS.reconcile));
   }
+}
+
+/** Talos deploys Flannel or the CNI at a URL unless it is told not to, and never removes it. */
+function deployCni({ config }: Boot, cluster: ClusterWorld): void {
+  const documents = config?.documents ?? [];
+  const isConfigured = documents.some(({ kind }) => kind === "KubeNetworkConfig")
+    ? documents.some(({ kind, value }) =>
+      kind === "KubeFlannelCNIConfig" ||
+      CNI.test(String(
+        kind === "KubeExternalManifestConfig"
+          ? [value.name, value.url]
+          : valueAt(value, "cluster", "extraManifests"),
+      ))
+    )
+    : documents.every(({ value }) =>
+      valueAt(value, "cluster", "network", "cni", "name") !== "none"
+    );
+  if (!isConfigured || cluster.hasTalosCni) return;
+  cluster.hasTalosCni = true;
+  cluster.changed.fire();
 }
 
 function renderKubeletSpec(boot: Boot): void {
@@ -67,12 +91,6 @@ function renderKubeletSpec(boot: Boot): void {
     acceptedCas: boot.config?.trustedKubernetesCas ?? "",
     rest: JSON.stringify([section, endpoint, bootstrapToken]),
   };
-  if (isDeepStrictEqual(spec, boot.kubernetes.kubeletSpec)) return;
-  boot.kubernetes.kubeletSpec = spec;
-  boot.resources.putEncoded("KubeletSecrets.secrets.talos.dev", "kubelet", {
-    protoSpec: new Uint8Array(),
-    yamlSpec: jsonLine([spec.acceptedCas, endpoint, bootstrapToken]),
-  });
   boot.resources.put(
     "KubeletConfigs.kubernetes.talos.dev",
     "kubelet",
@@ -80,6 +98,15 @@ function renderKubeletSpec(boot: Boot): void {
     create(KubeletConfigSpecSchema, { image }),
     { yaml: jsonLine({ ...section, image }) },
   );
+  const denial = denialOf("kubelet", boot.version, spec.flags);
+  setControllerError(boot, "k8s.KubeletSpecController", denial);
+  if (!publishNodeIp(boot) || denial !== undefined) return;
+  if (isDeepStrictEqual(spec, boot.kubernetes.kubeletSpec)) return;
+  boot.kubernetes.kubeletSpec = spec;
+  boot.resources.putEncoded("KubeletSecrets.secrets.talos.dev", "kubelet", {
+    protoSpec: new Uint8Array(),
+    yamlSpec: jsonLine([spec.acceptedCas, endpoint, bootstrapToken]),
+  });
   const fields = {
     image,
     args: [`--hostname-override=${boot.hostname}`, ...argsOf(flags)].sort(),
@@ -99,6 +126,7 @@ function renderKubeletSpec(boot: Boot): void {
 function renderStaticPods(boot: Boot): void {
   const secretsVersion = publishSecretsStatus(boot);
   const versions = CONTROL_PLANE_PODS.map((name) => [name, publishPodConfig(boot, name)] as const);
+  const denied = reportDeniedFlags(boot);
   renderPodFiles(boot);
   const { podFilesVersion } = boot.kubernetes;
   const etcd = boot.services.get("etcd");
@@ -111,13 +139,17 @@ function renderStaticPods(boot: Boot): void {
       boot.resources.remove(STATIC_POD, name);
       continue;
     }
+    const old = before.get(name);
+    if (denied.includes(name)) {
+      if (old !== undefined) after.set(name, old);
+      continue;
+    }
     const annotations = {
       "talos.dev/secrets-version": secretsVersion,
       "talos.dev/config-version": version,
       ...name === "kube-apiserver" && { "talos.dev/config-file-version": podFilesVersion },
     };
     const manifest = { image, flags: [...flags.keys()], annotations };
-    const old = before.get(name);
     after.set(name, old !== undefined && isDeepStrictEqual(old, manifest) ? old : manifest);
     const pod = {
       apiVersion: "v1",
@@ -136,6 +168,19 @@ function renderStaticPods(boot: Boot): void {
     boot.resources.put(STATIC_POD, name, StaticPodSpecSchema, spec, { yaml: jsonLine(pod) });
   }
   if (!isDeepStrictEqual(before, after)) boot.kubernetes.manifests = after;
+}
+
+/** Returns the pods that Talos cannot render. They keep their old manifests until the next boot. */
+function reportDeniedFlags(boot: Boot): PodName[] {
+  const denials = CONTROL_PLANE_PODS.map((name) =>
+    denialOf(name, boot.version, componentOf(boot, name).flags.keys())
+  );
+  if (isRecentTalos(boot.version)) {
+    for (const [at, name] of ["APIServer", "ControllerManager", "Scheduler"].entries()) {
+      setControllerError(boot, `k8s.ControlPlane${name}FinalController`, denials[at]);
+    }
+  } else setControllerError(boot, "k8s.ControlPlaneStaticPodController", denials.find(Boolean));
+  return CONTROL_PLANE_PODS.filter((_, at) => denials[at] !== undefined);
 }
 
 /**
@@ -174,9 +219,10 @@ function publishPodConfig(boot: Boot, name: PodName): string {
     ? SchedulerConfigSpecSchema
     : ControllerManagerConfigSpecSchema;
   const spec = encodeSpec(schema, create(schema, fields), yaml);
-  const ids = isRecentTalos(boot.version) ? [name, `final-${name}`] : [name];
+  const hasFinal = isRecentTalos(boot.version) && !denialOf(name, boot.version, flags.keys());
+  const ids = hasFinal ? [name, `final-${name}`] : [name];
   for (const id of ids) boot.resources.putEncoded(CONFIG_TYPES[name], id, spec);
-  return boot.resources.versionOf(CONFIG_TYPES[name], name);
+  return boot.resources.versionOf(CONFIG_TYPES[name], ids.at(-1) ?? name);
 }
 
 function argsOf(flags: ReadonlyMap<string, readonly string[]>): string[] {
