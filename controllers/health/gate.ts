@@ -11,8 +11,10 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { group, one, parent, quiet, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
+import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -35,6 +37,7 @@ const INPUTS = {
   member: one(ClusterMachine),
   machine: one(Machine),
   applied: one(ClusterMachineConfigStatus),
+  secret: parent(ClusterSecret, LABEL_CLUSTER),
   live: LIVE_STATUS,
   target: TARGET,
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
@@ -210,13 +213,17 @@ export async function observe(
   id: string,
   reader: HealthReader,
   signal: AbortSignal,
-  baseline?: Subject["baseline"],
+  before?: Subject["baseline"],
 ): Promise<
   { evidence: Evidence; observation: Observation; boot: string; stabilizationMs: number }
 > {
   const { labels = {} } = (await reader.find(ClusterMachine, id))?.metadata ?? {};
   const facts = await readInputs(INPUTS, { metadata: { id, labels } }, reader);
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+  // In this step of a Kubernetes CA rotation no pod trusts the API. The next step restarts them.
+  const isCutOff = facts.secret?.spec.rotationStep === RotationStep.ISSUE_FIRST &&
+    facts.secret.spec.extraCerts?.k8s !== undefined;
+  const baseline = isCutOff && typeof before === "object" ? { ...before, daemonSets: [] } : before;
   const collected = await collectEvidence(ports, {
     baseline,
     isControlPlane,

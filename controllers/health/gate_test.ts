@@ -146,3 +146,18 @@ Deno.test("a patch that repairs etcd is not held for pods that had never run", (
   const baseline = before.findings.map(({ check }) => check);
   strictEqual(outcome(() => ({ components: { staticPods } }), baseline), 60);
 });
+
+Deno.test("a failed call is inconclusive, unless Talos reports the component as down", () => {
+  const readyz = { isReady: false, reason: "timeout", isUnanswered: true };
+  const cases: readonly (readonly [Changes, boolean])[] = [
+    [{ live: undefined }, true],
+    [{ node: "timeout", etcd: "timeout", readyz }, true],
+    [{ etcd: "not running", components: { isEtcdHealthy: false } }, false],
+    [{ readyz, ...pod({ status: { isReady: false, reason: "CrashLoopBackOff" } }) }, false],
+    [{ readyz: { isReady: false, reason: "failed readiness checks: etcd" } }, false],
+  ];
+  for (const [changes, expected] of cases) {
+    const marks = evaluate(evidence(changes)).findings.map((each) => each.isInconclusive === true);
+    deepStrictEqual([...new Set(marks)], [expected]);
+  }
+});

@@ -78,7 +78,7 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
     return [{
       item: nodename,
       message:
-        `node "${before.nodeName}" has come back as "${nodename}"; set its host name in a patch`,
+        `the node name has changed from "${before.nodeName}" to "${nodename}" without a patch`,
     }];
   },
   "settings": ({ talos: { staticPods, outcomes } }) => [
@@ -113,10 +113,10 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
     return controllers.filter(({ untilMs }) => untilMs >= machineMs)
       .map(({ name }) => ({ item: name, message: `the Talos controller ${name} fails` }));
   },
-  "pressure": withWorkloads(({ pressure }, { talos }) =>
+  "pressure": withWorkloads(({ pressure }) =>
     pressure.map((item) => ({
       item,
-      message: `node "${talos.nodename}" has ${item}`,
+      message: `the Node has ${item}`,
       isStarting: item === "NetworkUnavailable",
     }))
   ),

@@ -84,11 +84,7 @@ const LOGS: Readonly<Partial<Record<Check | "container" | "pull", string>>> = {
   "kube-apiserver-readyz": "kube-apiserver",
   "kube-controller-manager": "kube-controller-manager",
   "kube-scheduler": "kube-scheduler",
-  "settings": "controller-runtime",
-  "node-settings": "controller-runtime",
   "controllers": "controller-runtime",
-  "pressure": "kubelet",
-  "pods": "kubelet",
   "container": "cri",
   "pull": "cri",
 };
@@ -222,11 +218,13 @@ function findFailedOutcome(
     return isDisproved ? undefined : stored;
   }
   const finding = watch && findLastingFault(watch.faults, watch.isRecovering);
+  // A failing controller is the usual reason why a setting has no effect.
+  const isLogged = watch?.sample.findings.some(({ check }) => check === "controllers");
   return finding && {
     evidence: Evidence.OUTCOME,
-    component: LOGS[finding.check] ?? "",
-    summary: `the ${finding.check} check fails`,
-    detail: finding.message,
+    component: isLogged ? "controller-runtime" : "",
+    summary: finding.message,
+    detail: "",
   };
 }
 

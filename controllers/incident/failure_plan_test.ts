@@ -10,12 +10,13 @@ import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
-import type { Check } from "../health/checks.ts";
+import type { Check, Finding } from "../health/checks.ts";
 import { advanceWatch, type FailureFacts, planFailure, type Watch } from "./failure_plan.ts";
 
 /** A machine in one second after its change. */
 interface Moment {
   readonly failing?: readonly Check[];
+  readonly outcomes?: readonly Finding[];
   /** The seconds at which services have exited. */
   readonly exits?: Readonly<Record<string, readonly number[]>>;
   readonly pods?: Readonly<Record<string, { restarts: number; isDown: boolean }>>;
@@ -48,7 +49,7 @@ function reports(at: (second: number) => Moment, tolerated: string[] = [], secon
     });
     const facts = { verification, live, tolerated, nowMs: second * 1000 };
     watch = advanceWatch(moment.isServerRestarted ? undefined : watch, status, {
-      findings: failing.map((check) => ({ check, message: check })),
+      findings: [...failing.map((check) => ({ check, message: check })), ...moment.outcomes ?? []],
       exits: new Map(Object.entries(exits)),
       pods: Object.entries(pods).map(([name, { restarts, isDown }]) => ({
         ...{ name, image: "", versions: {}, isRendered: true },
@@ -177,4 +178,32 @@ Deno.test("a probe that passed before the change must keep failing to be reporte
 Deno.test("without evidence, a rebooted machine fails five minutes after its boot", () => {
   const [first] = reports(() => ({ failing: ["node"], status: { preRebootBootId: "1" } }), [], 400);
   strictEqual(first?.second, 300);
+});
+
+const FAULT: Finding = { check: "daemon-sets", item: "cni", message: "cni is down" };
+
+Deno.test("a failed outcome check is reported once it has lasted, and until it is disproved", () => {
+  const outcomes = [FAULT];
+  const unknown = [{ ...FAULT, isInconclusive: true }];
+  const rebooted = { preRebootBootId: "old" };
+  const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
+    "lasting": [() => ({ outcomes }), [30]],
+    "ready between crashes": [(second) => second % 9 === 6 ? {} : { outcomes }, [30]],
+    "passing": [(second) => second % 60 < 25 ? { outcomes } : {}, []],
+    "recovered": [(second) => second <= 60 ? { outcomes } : {}, [30, 72]],
+    "inconclusive": [() => ({ outcomes: unknown }), []],
+    "unknown later": [(second) => ({ outcomes: second < 60 ? outcomes : unknown }), [30]],
+    "a restarted server": [(second) => ({ outcomes, isServerRestarted: second === 60 }), [30]],
+    "without etcd": [() => ({ outcomes, failing: ["etcd"] }), []],
+    "after a boot": [() => ({ outcomes, status: rebooted }), [180]],
+    "a slow start": [() => ({ outcomes: [{ ...FAULT, isStarting: true }], status: rebooted }), []],
+    "a back-off that outlasts the revert": [(second) => ({
+      outcomes: second < 150 ? outcomes : [],
+      status: { clusterMachineConfigSha256: second < 60 ? "bad" : "good" },
+      isServerRestarted: second === 60,
+    }), [30, 60]],
+  };
+  for (const [name, [at, seconds]] of Object.entries(cases)) {
+    deepStrictEqual(reports(at).map(({ second }) => second), seconds, name);
+  }
 });

@@ -85,7 +85,7 @@ export const RolloutReason = defineReasons({
     severity: "actionRequired",
     message: (change: string, finding: string, summary = "the machine fails the health gate") =>
       `${summary} after ${change}${finding && `: ${finding}`}`,
-    description: "After a change, a component keeps exiting, a probe keeps failing, or the " +
+    description: "After a change, a component keeps exiting, a check keeps failing, or the " +
       "machine has not become healthy in time. The rollout has stopped.",
     nextStep: "Fix or revert the change; this machine gets the correction first. To continue " +
       "without the machine, remove it, or lock it if it is a worker.",

@@ -129,7 +129,7 @@ function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: Re
   }
   const sinceMs = instantMs(failure.since);
   const change = describeLastChange(status, sinceMs);
-  return failure.evidence === Evidence.TIMEOUT
+  return failure.evidence === Evidence.TIMEOUT || failure.evidence === Evidence.OUTCOME
     ? { ...HealthGateFailed(change, finding), sinceMs }
     : { ...HealthGateFailed(change, failure.detail, failure.summary), sinceMs };
 }
