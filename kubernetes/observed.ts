@@ -15,6 +15,8 @@ export interface ObservedNode {
   readonly name: string;
   readonly version: string;
   readonly isReady: boolean;
+  /** The node is not ready, because no CNI is installed on it. */
+  readonly lacksCni?: boolean;
   /** When the kubelet stopped reporting. Absent while it reports, whether ready or not. */
   readonly silentSinceMs: number | undefined;
   readonly skipsAudit: boolean;
@@ -68,12 +70,13 @@ function countOf(quantity: string): number | undefined {
 export const NODES: WatchedCollection<ObservedNode> = {
   path: "/api/v1/nodes?",
   read: (object) => {
-    const { name, kubeletVersion, isReady } = readNode(object);
+    const { name, kubeletVersion, isReady, reason: readiness } = readNode(object);
     const { status, lastTransitionTime } = readinessOf(object);
     return {
       name,
       version: versionOfImage(`:${kubeletVersion}`) ?? "",
       isReady,
+      ...readiness.includes("NetworkPluginNotReady") && { lacksCni: true },
       silentSinceMs: status === "Unknown" && Date.parse(asText(lastTransitionTime)) || undefined,
       skipsAudit:
         valueAt(object, "metadata", "annotations", "omni.sidero.dev/node-audit-skip") !== undefined,

@@ -11,6 +11,8 @@
  * @module
  */
 
+import { TOLERABLE_CHECKS } from "../../controllers/health/checks.ts";
+import { createHealthGate } from "../../controllers/health/gate.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/health/testing.ts";
 import { imagePullRequestController } from "../../controllers/kubernetes/upgrade/image_pull_request.ts";
 import { imagePullStatusController } from "../../controllers/kubernetes/upgrade/image_pull_status.ts";
@@ -111,18 +113,24 @@ class Life {
     };
     const pullImage = (_: unknown, image: string) =>
       image.endsWith(".9") ? Promise.reject(new Error("not found")) : Promise.resolve();
+    const ports = {
+      clock,
+      watches: { look },
+      talos: {
+        ...HEALTHY_TALOS,
+        etcdStatus: () => Promise.reject(new Error("There is no etcd")),
+      },
+      kubernetes: { ...HEALTHY_KUBERNETES, list: () => Promise.resolve([]) },
+    };
+    const inspect = (machine: string) => {
+      const running = [...this.#machines].find(({ id }) => id === machine)?.running;
+      const failing = TOLERABLE_CHECKS.filter((check) => running?.get(check)?.isReady === false);
+      return Promise.resolve(failing.map((check) => ({ check, message: `${check} is not ready` })));
+    };
     return startRuntime({
       state,
       controllers: [
-        kubernetesRolloutController({
-          clock,
-          watches: { look },
-          talos: {
-            ...HEALTHY_TALOS,
-            etcdStatus: () => Promise.reject(new Error("There is no etcd")),
-          },
-          kubernetes: { ...HEALTHY_KUBERNETES, list: () => Promise.resolve([]) },
-        }),
+        kubernetesRolloutController(ports, { ...createHealthGate(ports), inspect }),
         imagePullRequestController(),
         imagePullStatusController({ kubernetesCalls: { pullImage } }),
       ],

@@ -31,6 +31,7 @@ import {
 } from "../../../resources/labels.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
+import type { Finding } from "../../health/checks.ts";
 import { machineLockOf } from "../../rollout/slot_state.ts";
 import { desiredComponents } from "./desired_versions.ts";
 
@@ -38,7 +39,7 @@ import { desiredComponents } from "./desired_versions.ts";
 export interface Running {
   readonly version: string;
   readonly isReady: boolean;
-  readonly reason?: string;
+  readonly lacksCni?: boolean;
 }
 
 /** The state of one machine in a Kubernetes upgrade. */
@@ -60,6 +61,8 @@ export interface Member {
   readonly disabled: readonly string[];
   /** The running components by name. kube-proxy is never included. */
   readonly running: Readonly<Record<string, Running | undefined>>;
+  /** The findings of the health gate. Absent unless the current or the next step depends on them. */
+  readonly findings?: readonly Finding[];
 }
 
 const OF_MACHINE = {

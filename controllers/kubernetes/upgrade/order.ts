@@ -38,7 +38,8 @@ export interface Move {
 
 /** Why the upgrade skips a machine for now; `undefined` if it does not. */
 export function whyLeftOut({ absence, running }: Member): string | undefined {
-  return absence ?? (running.kubelet?.isReady ? undefined : "not ready");
+  return absence ??
+    (running.kubelet?.isReady || running.kubelet?.lacksCni ? undefined : "not ready");
 }
 
 /**

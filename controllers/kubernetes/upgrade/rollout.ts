@@ -45,7 +45,7 @@ import {
   isTalosUpgrading,
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_upgrade_status.ts";
-import { createHealthGate, type HealthPorts } from "../../health/gate.ts";
+import { createHealthGate, type HealthGate, type HealthPorts } from "../../health/gate.ts";
 import { findKubernetesDowngrade } from "../../risk/downgrade.ts";
 import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../risk/risk.ts";
 import { type Recheck, RECHECK_SOURCES, recheckCluster } from "../../rollout/cluster_recheck.ts";
@@ -84,9 +84,9 @@ export function kubernetesRolloutController(
     readonly watches: Pick<ClusterWatches, "look">;
     readonly kubernetes: Pick<KubernetesApi, "list">;
   },
+  gate: HealthGate = createHealthGate(ports),
 ): Controller {
   const { clock, watches, kubernetes } = ports;
-  const gate = createHealthGate(ports);
   return defineController({
     name: "kubernetes.RolloutController",
     primary: Cluster,
@@ -98,7 +98,10 @@ export function kubernetesRolloutController(
       const isAtRest = before.version === spec.kubernetesVersion && before.activity === "" &&
         Object.keys(before.components).length === 0;
       const seen = isAtRest ? undefined : watches.look(id);
-      const members = seen === undefined ? undefined : await readMembers(id, before, seen, reader);
+      const members = seen === undefined
+        ? undefined
+        : await withFindings(before, await readMembers(id, before, seen, reader), (machine) =>
+          gate.inspect(machine, reader, signal));
       const recheck = members && recheckOf(cluster, before, members, nowMs);
       return {
         before,
@@ -132,6 +135,27 @@ export function kubernetesRolloutController(
   });
 }
 
+function isStepOpen({ step }: Rollout, members: readonly Member[]): boolean {
+  return members.some(({ id, absence, hasConfig, isSettling }) =>
+    id === step?.machine && absence === undefined && (!hasConfig || isSettling)
+  );
+}
+
+/** Inspects the machine of the current step, and all control planes before the step of one. */
+function withFindings(
+  rollout: Rollout,
+  members: readonly Member[],
+  inspect: (machine: string) => ReturnType<HealthGate["inspect"]>,
+): Promise<Member[]> {
+  const isControlPlaneNext = !isStepOpen(rollout, members) &&
+    listMoves(rollout, members)[0]?.member.isControlPlane;
+  return Promise.all(members.map(async (member) => {
+    const { id, isControlPlane, hasConfig } = member;
+    const isNeeded = id === rollout.step?.machine || isControlPlane && isControlPlaneNext;
+    return isNeeded && hasConfig ? { ...member, findings: await inspect(id) } : member;
+  }));
+}
+
 /**
  * Describes the health recheck that runs before a worker's step. Control plane steps need none,
  * because the plan checks the control planes itself. A rollback gets none, because the machines
@@ -143,13 +167,10 @@ function recheckOf(
   members: readonly Member[],
   nowMs: number,
 ): Recheck | undefined {
-  const { version, target, step } = rollout;
+  const { version, target } = rollout;
   if (target !== spec.kubernetesVersion || target === version) return undefined;
   // A component that restarts for the current step is no regression.
-  const isStepOpen = members.some(({ id, absence, hasConfig, isSettling }) =>
-    id === step?.machine && absence === undefined && (!hasConfig || isSettling)
-  );
-  const [move] = isStepOpen ? [] : listMoves(rollout, members);
+  const [move] = isStepOpen(rollout, members) ? [] : listMoves(rollout, members);
   if (move === undefined || move.member.isControlPlane) return undefined;
   return {
     cluster: metadata.id,

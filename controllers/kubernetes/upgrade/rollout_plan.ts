@@ -24,6 +24,7 @@ import type { ImagePullStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { desiredVersion, hasBegun } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
+import { describeFindings } from "../../health/checks.ts";
 import type { ClusterRegression } from "../../rollout/cluster_recheck.ts";
 import type { Member } from "./members.ts";
 import { listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";
@@ -173,9 +174,18 @@ function whyStepIncomplete(
     if (running.version !== to) return `it still runs ${running.version}`;
     // A worker that is unhealthy for another reason must not block a rollback.
     if (isReverting && !member.isControlPlane) return undefined;
-    if (!running.isReady) return `it is not ready${running.reason ? ` (${running.reason})` : ""}`;
   }
-  return member.isSettling ? "the machine has not passed the health gate yet" : undefined;
+  if (!member.isSettling) return whyUnhealthy(member, [component]);
+  return describeFindings(member.findings ?? []) ||
+    "the machine has not passed the health gate yet";
+}
+
+/** What the health gate finds wrong with these components of a machine. */
+function whyUnhealthy({ findings }: Member, components: readonly string[]): string | undefined {
+  if (findings === undefined) return "the machine has not been checked yet";
+  return describeFindings(
+    findings.filter(({ check }) => check === "talos-api" || components.includes(check)),
+  ) || undefined;
 }
 
 function describeUnavailable({ name, absence, isControlPlane }: Member): string | undefined {
@@ -198,11 +208,9 @@ function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): st
     if (!member.hasConfig) return `${member.name} must first apply another configuration change`;
     // A rollback must not wait for components that the new version broke.
     if (rollout.isReverting) continue;
-    const unready = COMPONENTS.find((each) =>
-      each !== "kube-proxy" && !member.disabled.includes(each) && !member.running[each]?.isReady &&
-      !(member === move.member && each === move.component)
-    );
-    if (unready !== undefined) return `${unready} on ${member.name} is not ready`;
+    const others = COMPONENTS.filter((each) => member !== move.member || each !== move.component);
+    const failure = whyUnhealthy(member, others);
+    if (failure !== undefined) return `${member.name} is not healthy: ${failure}`;
   }
 }
 

@@ -18,6 +18,7 @@ const PLANE: Member = {
   configError: "",
   queueReason: "",
   disabled: [],
+  findings: [],
   running: Object.fromEntries(
     COMPONENTS.map((each) => [each, { version: "1.34.1", isReady: true }]),
   ),
@@ -43,6 +44,14 @@ function advance(facts: Partial<RolloutFacts>, before = PREPARED) {
 
 Deno.test("advanceRollout() starts no step while it is blocked, and reports why", () => {
   const cases: [Partial<RolloutFacts>, RegExp][] = [
+    [
+      { members: [{ ...PLANE, findings: [{ check: "kubelet", message: "down" }] }] },
+      /a is not healthy: down/,
+    ],
+    [
+      { members: [{ ...PLANE, findings: [{ check: "talos-api", message: "timeout" }] }] },
+      /timeout/,
+    ],
     [{ hold: "paused" }, /paused/],
     [{ blockingOperation: "Talos first" }, /Talos first/],
     [{ apiError: "no answer" }, /no answer/],
@@ -66,4 +75,17 @@ Deno.test("advanceRollout() fails for a lasting regression, and continues after 
   strictEqual(failed.step, undefined);
   match(failed.error, /b is unhealthy; fix it, or set the version back to 1.34.1/);
   strictEqual(advance({}, failed).step?.machine, "a");
+});
+
+Deno.test("advanceRollout() upgrades the control planes and workers of a cluster without a CNI", () => {
+  const member: Member = {
+    ...PLANE,
+    running: { ...PLANE.running, kubelet: { version: "1.34.1", isReady: false, lacksCni: true } },
+    findings: [{ check: "node", message: "no CNI" }],
+  };
+  strictEqual(advance({ members: [member] }).step?.component, "kube-apiserver");
+  strictEqual(
+    advance({ members: [{ ...member, isControlPlane: false }] }).step?.component,
+    "kubelet",
+  );
 });

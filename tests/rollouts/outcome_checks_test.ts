@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { readNodeWorkloads } from "../../kubernetes/node_workloads.ts";
 import type { Tree } from "../../kubernetes/objects.ts";
 import type { MachineEvidence, TalosOutcomes } from "../../talos/outcomes.ts";
-import type { Evidence, Observation } from "./checks.ts";
-import { baselineOf, withOutcomes } from "./outcomes.ts";
-import { fakeComponents } from "./testing.ts";
+import type { Evidence, Observation } from "../../controllers/health/checks.ts";
+import { baselineOf, withOutcomes } from "../../controllers/health/outcomes.ts";
+import { fakeComponents } from "../../controllers/health/testing.ts";
 
 /** How a machine differs from a healthy worker with one application and one DaemonSet. */
 interface World {
