@@ -30,8 +30,6 @@ export interface ObservedPod {
   readonly app: string;
   readonly version: string;
   readonly isReady: boolean;
-  /** Why its container does not run, such as `ImagePullBackOff`. */
-  readonly reason: string;
 }
 
 /** A Service that is annotated to be exposed. */
@@ -92,13 +90,11 @@ export const STATIC_PODS: WatchedCollection<ObservedPod> = {
     const app = asText(valueAt(object, "metadata", "labels", "k8s-app"));
     if (!APPS.includes(app)) return undefined;
     const [container] = asTrees(valueAt(object, "spec", "containers"));
-    const [status] = asTrees(valueAt(object, "status", "containerStatuses"));
     return {
       node: asText(valueAt(object, "spec", "nodeName")),
       app,
       version: versionOfImage(asText(container?.image)) ?? "",
       isReady: readinessOf(object).status === "True",
-      reason: /^\w{0,64}/.exec(asText(valueAt(status, "state", "waiting", "reason")))?.[0] ?? "",
     };
   },
 };

@@ -31,13 +31,8 @@ import { type ProbeCalls, probeCalls } from "./probes.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
-import {
-  clusterVolumes,
-  type MachineDisk,
-  readDisks,
-  readVolumes,
-  type ReportedVolume,
-} from "./volumes.ts";
+import { clusterVolumes, readDisks, readVolumes } from "./volumes.ts";
+import type { MachineDisk, ReportedVolume } from "./volumes.ts";
 import { type EtcdMember, type EtcdMemberStatus } from "./etcd_member.ts";
 
 /** Options of each call. */

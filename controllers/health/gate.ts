@@ -76,6 +76,8 @@ export interface GatedChange {
   readonly tolerated?: readonly string[] | undefined;
   /** Without it, the outcome checks are not run. */
   readonly baseline?: OutcomeBaseline | undefined;
+  /** Makes `assess` return a baseline. */
+  readonly takesBaseline?: boolean;
 }
 
 /** The failed checks of a machine, and whether the failures are persistent. */
@@ -108,7 +110,7 @@ export interface HealthGate {
     change: GatedChange,
     reader: HealthReader,
     signal: AbortSignal,
-  ): Promise<{ readonly verdict: Verdict; readonly findings: readonly Finding[] }>;
+  ): Promise<{ readonly verdict: Verdict } & Omit<Baseline, "isSettled">>;
   /**
    * Like `inspect` for a machine that has passed the gate. A failure is reported until the machine
    * has passed again, so that a component in a crash loop is not healthy between two crashes.
@@ -137,11 +139,11 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
   const tracked = new Map<string, Tracked>();
   const failing = new Map<string, { readonly sinceMs: number; readonly observedMs: number }>();
   const track = async (id: string, gated: GatedChange, ...rest: [HealthReader, AbortSignal]) => {
-    const { observation, boot, stabilizationMs } = await observe(
+    const { evidence, observation, boot, stabilizationMs } = await observe(
       ports,
       id,
       ...rest,
-      gated.baseline,
+      gated.takesBaseline ? "new" : gated.baseline,
     );
     const { change, tolerated = [] } = gated;
     const nowMs = ports.clock.nowMs();
@@ -155,12 +157,20 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
     tracked.delete(id);
     tracked.set(id, entry);
     const found = regressions(observation.findings, tolerated);
-    return { entry, verdict, findings: observation.findings, failures: found, stabilizationMs };
+    return {
+      entry,
+      evidence,
+      verdict,
+      findings: observation.findings,
+      failures: found,
+      stabilizationMs,
+    };
   };
   const assess: HealthGate["assess"] = async (id, change, reader, signal) => {
-    const { entry, verdict, findings } = await track(id, change, reader, signal);
+    const { entry, evidence, verdict, findings } = await track(id, change, reader, signal);
     const isOverdue = !verdict.isPassed && entry.observedMs - entry.firstObservedMs >= OVERDUE_MS;
-    return { verdict: isOverdue ? { ...verdict, isOverdue } : verdict, findings };
+    const outcomes = change.takesBaseline ? baselineOf(evidence) : undefined;
+    return { verdict: isOverdue ? { ...verdict, isOverdue } : verdict, findings, outcomes };
   };
   return {
     inspect: async (id, reader, signal) =>

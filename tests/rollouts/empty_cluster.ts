@@ -24,7 +24,8 @@ import { listResources, TALOS_VERSION, within } from "../support/server_process.
 import { startSite } from "../support/site.ts";
 
 export const DEADLINE_MS = 180_000;
-const CLUSTER = "one";
+/** The name of the cluster. */
+export const CLUSTER = "one";
 const ROLES = { "control-planes": LABEL_CONTROL_PLANE_ROLE, "workers": LABEL_WORKER_ROLE };
 
 type SetName = keyof typeof ROLES;

@@ -101,7 +101,7 @@ class Life {
     const { state, clock, chance } = this;
     const look = () => {
       const parts = [...this.#machines].flatMap(({ id, running }) =>
-        [...running].map(([app, part]) => ({ ...part, app, node: id, reason: "" }))
+        [...running].map(([app, part]) => ({ ...part, app, node: id }))
       );
       const nodes = parts.filter(({ app }) => app === "kubelet").map((part) => ({
         ...part,

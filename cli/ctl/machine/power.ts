@@ -5,6 +5,7 @@
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { findResource } from "../../../cosi/typed.ts";
+import type { CheckHealthReply } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { isReady, reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
@@ -39,9 +40,8 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
     const machines = createClient(MachineService, channel);
     const before = options.wait ? await readBootId(machines, id).catch(unlessInMaintenance) : "";
     // Without a baseline no check is excused, and the reboot reports a refusal in its own words.
-    const tolerated = options.wait
-      ? await checkHealth(on, []).then((health) => health?.failing ?? [], () => [])
-      : [];
+    const health = options.wait ? await checkHealth(on, []).catch(() => undefined) : undefined;
+    const { failing: tolerated = [], baseline } = health ?? {};
     const powerCycle = options.powerCycle ?? false;
     const { effects, isQueued } = await operations.reboot({ machine: id, now, force, powerCycle });
     console.log(`machine ${word} is rebooting${isQueued ? `: ${effects.join("; ")}` : ""}`);
@@ -53,7 +53,7 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
     }
     for (;;) {
       await systemClock.sleep(POLL_MS);
-      const delay = await findDelay(on, machines, { bootId: before, tolerated });
+      const delay = await findDelay(on, machines, { bootId: before, tolerated, baseline });
       if (delay === undefined) return console.log(`machine ${word} is back`);
       if (Date.now() < untilMs) continue;
       throw new CodedError(
@@ -100,9 +100,10 @@ export async function readBootId(machines: Machines, id: string): Promise<string
 async function checkHealth(
   { operations, machine }: OnMachine,
   tolerated: string[],
-): Promise<{ passed: boolean; reason: string; failing: string[] } | undefined> {
+  baseline?: CheckHealthReply["baseline"],
+): Promise<CheckHealthReply | undefined> {
   try {
-    return await operations.checkHealth({ machine, tolerated });
+    return await operations.checkHealth({ machine, tolerated, baseline });
   } catch (error) {
     if (codeOf(error) !== "unimplemented") throw error;
   }
@@ -112,7 +113,11 @@ async function checkHealth(
 export async function findDelay(
   on: OnMachine,
   machines: Machines,
-  before: { readonly bootId: string; readonly tolerated: string[] },
+  before: {
+    readonly bootId: string;
+    readonly tolerated: string[];
+    readonly baseline?: CheckHealthReply["baseline"];
+  },
 ): Promise<string | undefined> {
   const { state, machine: id } = on;
   try {
@@ -120,7 +125,7 @@ export async function findDelay(
     const member = await findResource(state, ClusterMachineStatus, id);
     if (member === undefined) return undefined;
     if (!isReady(member)) return [stageOf({ member }), ...reasonsOfMember(member)].join(": ");
-    const health = await checkHealth(on, before.tolerated);
+    const health = await checkHealth(on, before.tolerated, before.baseline);
     if (health !== undefined) return health.passed ? undefined : health.reason;
     console.error(
       `batuta: Talos reports machine "${id}" as ready, but the health gate was not run, because ` +

@@ -6,6 +6,7 @@ import { TOLERABLE_CHECKS } from "../../../controllers/health/checks.ts";
 import type { HealthGate, HealthReader } from "../../../controllers/health/gate.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../cosi/typed.ts";
+import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { type Operation, refusal } from "./operation.ts";
 
 /** Lets the health gate read the server's state. */
@@ -22,12 +23,25 @@ export async function checkHealth(
   operation: Operation,
   gate: HealthGate,
   failedBefore: readonly string[],
-): Promise<{ passed: boolean; reason: string; failing: string[] }> {
+  baseline: OutcomeBaseline | undefined,
+): Promise<
+  { passed: boolean; reason: string; failing: string[]; baseline: OutcomeBaseline | undefined }
+> {
   const { id, cluster, call: { signal } } = operation;
   if (cluster === undefined) throw refusal(operation, "it is in no cluster");
   const reader = healthReaderOf(operation);
   const tolerated = TOLERABLE_CHECKS.filter((check) => failedBefore.includes(check));
-  const change = { change: "reboot", tolerated };
-  const { findings, verdict: { isPassed, reason } } = await gate.assess(id, change, reader, signal);
-  return { passed: isPassed, reason, failing: findings.map(({ check }) => check) };
+  const change = { change: "reboot", tolerated, baseline, takesBaseline: baseline === undefined };
+  const { findings, outcomes, verdict: { isPassed, reason } } = await gate.assess(
+    id,
+    change,
+    reader,
+    signal,
+  );
+  return {
+    passed: isPassed,
+    reason,
+    failing: findings.map(({ check }) => check),
+    baseline: outcomes,
+  };
 }

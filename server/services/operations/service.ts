@@ -102,9 +102,9 @@ export function createOperationService(parts: OperationParts): Service {
     );
   const healthGate = createHealthGate(parts);
   return implementService(MachineOperationService, {
-    checkHealth: ({ machine, tolerated }, call) => {
+    checkHealth: ({ machine, tolerated, baseline }, call) => {
       const request = { machine: readId("machine", machine), dryRun: true };
-      return checkHealth(begin(parts, call, "check", request), healthGate, tolerated);
+      return checkHealth(begin(parts, call, "check", request), healthGate, tolerated, baseline);
     },
     reboot: (request, call) => {
       const machine = readId("machine", request.machine);
