@@ -8,7 +8,8 @@
  * The caller stores the UIDs of the first list, so that a restarted server continues the same drain.
  *
  * A strict drain evicts the storage pods only when the applications have terminated and their volumes
- * are detached, because an unmount hangs once its storage is gone.
+ * are detached, because an unmount hangs once its storage is gone. CSI controllers go last,
+ * because only they can detach a volume.
  *
  * @module
  */
@@ -19,7 +20,13 @@ import { listedNames } from "../../base/words.ts";
 import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { asText, type KubernetesPod, valueAt } from "../../kubernetes/objects.ts";
+import {
+  asText,
+  isEvictedByDrain,
+  type KubernetesPod,
+  readPod,
+  valueAt,
+} from "../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
@@ -45,6 +52,7 @@ export interface Drain {
   readonly podSelector: string | undefined;
   /** The UIDs of the pods to wait for; absent until they are listed. */
   readonly pods: readonly string[] | undefined;
+  readonly nowMs: number;
 }
 
 /** The result of one round of a drain. */
@@ -61,6 +69,9 @@ const PARALLEL_EVICTIONS = 8;
 /** The highest priority of a user's PriorityClass, which Longhorn has. The system classes are above. */
 const CRITICAL_PRIORITY = 1_000_000_000;
 
+/** The next critical pod of an owner waits at most this long for a new one to be ready, in ms. */
+const REPLACEMENT_MS = 60_000;
+
 /** Cordons or uncordons a node. A node that does not exist is not an error. */
 export async function setCordoned(
   kubernetes: Pick<DrainPort, "setUnschedulable">,
@@ -75,10 +86,18 @@ export async function setCordoned(
   }
 }
 
+function isAttacher({ images }: KubernetesPod): boolean {
+  return images.some((image) => /(?:csi|external)-attacher/.test(image));
+}
+
+function isStorage(pod: KubernetesPod): boolean {
+  return "longhorn.io/component" in pod.labels || (pod.labels.app ?? "").startsWith("rook-ceph-") ||
+    isAttacher(pod);
+}
+
 /** Whether other pods may need this one in order to stop: it is critical, or part of the storage. */
-function isInfrastructure({ priority, labels }: KubernetesPod): boolean {
-  return priority >= CRITICAL_PRIORITY || "longhorn.io/component" in labels ||
-    (labels.app ?? "").startsWith("rook-ceph-");
+function isInfrastructure(pod: KubernetesPod): boolean {
+  return pod.priority >= CRITICAL_PRIORITY || isStorage(pod);
 }
 
 /** Makes the next calls of a drain. */
@@ -102,14 +121,22 @@ export async function drainRound(
 
   const applications = remaining.filter((pod) => !isStrict || !isInfrastructure(pod));
   if (isStrict && applications.length === 0) {
-    const volumes = await listUnusedAttachments(kubernetes, node, signal);
+    const volumes = await listUnusedAttachments(
+      kubernetes,
+      node,
+      remaining.some(isStorage),
+      signal,
+    );
     if (volumes.length > 0) {
       return { pods, isDone: false, blocker: DisruptionReason.WaitingForVolumeDetach(volumes) };
     }
   }
   if (remaining.length === 0) return { pods, isDone: true };
 
-  const next = applications.length > 0 ? applications : remaining;
+  const due = [applications, remaining.filter((pod) => !isAttacher(pod))]
+    .find(({ length }) => length > 0) ?? remaining;
+  const held = await listHeldPods(kubernetes, drain, due, signal);
+  const next = due.filter((pod) => !held.includes(pod));
   const refusals = await evictPods(kubernetes, node, next, signal);
   if (refusals.length > 0) {
     const isKept = (uid: string) => refusals.every(({ pod }) => pod.uid !== uid);
@@ -118,24 +145,63 @@ export async function drainRound(
       : { pods, isDone: false, blocker: describeRefusals(refusals) };
   }
   const left = (await list()).filter(({ uid }) => next.some((pod) => pod.uid === uid));
-  if (left.length === 0) return { pods, isDone: false };
-  const message = `evicted pods have not terminated: ${listedNames(left.map(nameOf))}`;
+  if (left.length + held.length === 0) return { pods, isDone: false };
+  const message = left.length > 0
+    ? `evicted pods have not terminated: ${listedNames(left.map(nameOf))}`
+    : `critical pods wait until a new pod of their owner is ready: ${
+      listedNames(held.map(nameOf))
+    }`;
   return { pods, isDone: false, blocker: RemovalReason.DrainingNode(message) };
+}
+
+/**
+ * The ready critical pods that must wait, because an owner loses one at a time. A replacement that
+ * cannot be scheduled or does not become ready holds nothing up.
+ */
+async function listHeldPods(
+  kubernetes: DrainPort,
+  { node, nowMs }: Drain,
+  due: readonly KubernetesPod[],
+  signal: AbortSignal,
+): Promise<KubernetesPod[]> {
+  const serving = due.filter((pod) =>
+    isInfrastructure(pod) && pod.controller !== "" && pod.isReady && !pod.isTerminating
+  );
+  const isStarting = (pod: KubernetesPod): boolean =>
+    !pod.isReady && !pod.isUnschedulable && !pod.isTerminating && isEvictedByDrain(pod) &&
+    Math.abs(nowMs - pod.createdMs) < REPLACEMENT_MS;
+  const busy = new Set(
+    due.filter(({ isTerminating }) => isTerminating).map(({ controller }) => controller),
+  );
+  for (const namespace of new Set(serving.map(({ namespace }) => namespace))) {
+    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
+    const pods = (await kubernetes.list(node.cluster, path, { signal })).map(readPod);
+    for (const { controller } of pods.filter(isStarting)) busy.add(controller);
+  }
+  return [...Map.groupBy(serving, ({ controller }) => controller)]
+    .flatMap(([owner, pods]) => busy.has(owner) ? pods : pods.slice(1));
 }
 
 function nameOf({ namespace, name }: KubernetesPod): string {
   return `${namespace}/${name}`;
 }
 
-/** The PersistentVolumes that are attached to a node although none of its pods uses them. */
+/**
+ * The PersistentVolumes that are attached to a node although none of its pods uses them.
+ *
+ * Kubernetes deletes a VolumeAttachment after the unmount. The rest is up to a CSI controller, which
+ * the drain may have evicted, so it counts only while the node has storage pods to evict.
+ */
 async function listUnusedAttachments(
   kubernetes: DrainPort,
   { cluster, name }: NodeReference,
+  hasStorage: boolean,
   signal: AbortSignal,
 ): Promise<string[]> {
   const attachments = await kubernetes
     .list(cluster, "/apis/storage.k8s.io/v1/volumeattachments", { signal });
   const attached = attachments.filter((each) => valueAt(each, "spec", "nodeName") === name)
+    .filter((each) => hasStorage || !valueAt(each, "metadata", "deletionTimestamp"))
     .flatMap((each) => asText(valueAt(each, "spec", "source", "persistentVolumeName")) || []);
   if (attached.length === 0) return [];
 

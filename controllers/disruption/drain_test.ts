@@ -12,29 +12,60 @@ const NODE = {
 };
 const { signal } = new AbortController();
 
-/** `osd` is critical, `stuck` refuses its eviction, and `calico` returns. Each has a volume. */
+const NOW = Date.parse("2026-05-01T12:00:00Z");
+const DNS = { ownerReferences: [{ kind: "ReplicaSet", uid: "dns", controller: true }] };
+const READY = { conditions: [{ type: "Ready", status: "True" }] };
+
+/**
+ * `osd` and `dns` are critical, `stuck` refuses its eviction, and `calico` returns. Each has a volume.
+ * The replacement of `dns` has the status `node.replacement`.
+ */
 function nodeWith(...names: string[]) {
   let created = 0;
   const podOf = (name: string) =>
     readPod({
-      metadata: { namespace: "shop", name, uid: `uid-${created++}`, labels: { app: name } },
+      metadata: {
+        namespace: "shop",
+        name,
+        uid: `uid-${created++}`,
+        labels: { app: name },
+        ...name === "dns" && DNS,
+      },
+      status: READY,
       spec: {
-        priority: name === "osd" ? 2_000_001_000 : 0,
+        priority: name === "osd" || name === "dns" ? 2_000_001_000 : 0,
+        containers: [{ image: `registry.example.org/${name}:v1` }],
         volumes: [{ persistentVolumeClaim: { claimName: name } }],
       },
     });
-  const node = { pods: names.map(podOf), attached: [] as string[], evicted: [] as string[] };
+  const node = {
+    pods: names.map(podOf),
+    attached: [] as string[],
+    evicted: [] as string[],
+    isUnmounted: false,
+    replacement: {} as Tree,
+  };
+  const replacements = (): Tree[] =>
+    node.evicted.filter((name) => name === "dns").map(() => ({
+      metadata: { ...DNS, creationTimestamp: new Date(NOW).toISOString() },
+      status: node.replacement,
+    }));
   const kubernetes: DrainPort = {
     ...NOTHING_TO_DRAIN,
     listLeavingPods: () => Promise.resolve(node.pods),
     listPods: () => Promise.resolve(node.pods),
     list: (_cluster, path) =>
       Promise.resolve(
-        node.attached.map((name): Tree =>
-          path.endsWith("/volumeattachments")
-            ? { spec: { nodeName: "n", source: { persistentVolumeName: `pv-${name}` } } }
-            : { metadata: { namespace: "shop", name }, spec: { volumeName: `pv-${name}` } }
-        ),
+        path.endsWith("/pods")
+          ? replacements()
+          : node.attached.map((name): Tree =>
+            path.endsWith("/volumeattachments")
+              ? {
+                metadata: node.isUnmounted ? { deletionTimestamp: "2026-05-01T12:00:00Z" } : {},
+                spec: { nodeName: "n", source: { persistentVolumeName: `pv-${name}` } },
+              }
+              : { metadata: { namespace: "shop", name }, spec: { volumeName: `pv-${name}` } }
+          ),
       ),
     evict: (_cluster, { name, uid }) => {
       if (name === "stuck") {
@@ -52,7 +83,11 @@ function nodeWith(...names: string[]) {
   const drain = async (options: Partial<Drain> = {}): Promise<string> => {
     const usual = { node: NODE, isStrict: true, isOnlyNode: false, podSelector: undefined };
     for (let count = 1;; count++) {
-      const round = await drainRound(kubernetes, { ...usual, ...options, pods }, signal);
+      const round = await drainRound(
+        kubernetes,
+        { ...usual, nowMs: NOW, ...options, pods },
+        signal,
+      );
       pods = round.pods;
       if (round.isDone || count === 5) return round.isDone ? "done" : round.blocker?.message ?? "";
     }
@@ -98,4 +133,46 @@ Deno.test("the drain of a single node leaves the storage, and the pods that refu
   const { node, drain } = nodeWith("osd", "stuck", "web");
   node.attached = ["stuck"];
   deepStrictEqual([await drain({ isOnlyNode: true }), node.evicted], ["done", ["web"]]);
+});
+
+Deno.test("a CSI controller stays until the volumes of all other pods are detached", async () => {
+  const { node, drain } = nodeWith("csi-attacher", "osd", "web");
+  Object.assign(node, { attached: ["web", "osd"], isUnmounted: true });
+  match(await drain(), /pv-web$/);
+  node.attached = ["osd"];
+  match(await drain(), /pv-osd$/);
+  node.attached = [];
+  deepStrictEqual([await drain(), node.evicted], ["done", ["web", "osd", "csi-attacher"]]);
+});
+
+Deno.test("a drain waits for the unmount, but not for a CSI controller that it has evicted", async () => {
+  const { node, drain } = nodeWith("unknown-driver", "dns", "web");
+  node.attached = ["web"];
+  match(await drain(), /pv-web$/);
+  node.isUnmounted = true;
+  strictEqual(await drain(), "done");
+});
+
+Deno.test("the second critical pod of an owner waits while the first one's replacement starts", async () => {
+  const unschedulable = { conditions: [{ type: "PodScheduled", status: "False" }] };
+  const endings = [[READY, NOW], [unschedulable, NOW], [{ phase: "Failed" }, NOW], [
+    {},
+    NOW + 60_000,
+  ]] as const;
+  for (const isStrict of [true, false]) {
+    for (const [replacement, nowMs] of endings) {
+      const { node, drain } = nodeWith("dns", "dns", "osd");
+      match(await drain({ isStrict }), /new pod of their owner is ready: shop\/dns$/);
+      deepStrictEqual(node.evicted, ["dns", "osd"]);
+      node.replacement = replacement;
+      deepStrictEqual([await drain({ isStrict, nowMs }), node.pods], ["done", []]);
+    }
+  }
+});
+
+Deno.test("a critical pod waits while another of its owner terminates", async () => {
+  const { node, drain } = nodeWith("dns", "dns");
+  node.pods = node.pods.map((pod, index) => ({ ...pod, isTerminating: index === 0 }));
+  match(await drain(), /have not terminated/);
+  deepStrictEqual(node.evicted, []);
 });

@@ -255,6 +255,7 @@ async function makeCall(
         isOnlyNode: record.isOnlyNode,
         podSelector: settings.drainPodSelector,
         pods: record.hasListedPods ? record.pods : undefined,
+        nowMs: clock.nowMs(),
       }, signal);
       return isDone
         ? { ...enter(Step.READY, clock.nowMs()), isDrained: true }
