@@ -55,7 +55,7 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
   6: [
     "Changes, upgrades and reboots are tested with short-lived pods and a Service in kube-system.",
     "A patch that was rolled back is held. An older server would roll it out again.",
-    "A removal waits while its machine is unreachable, and can be cancelled. An older server " +
+    "A removal waits while its machine is unreachable. An older server " +
     "would wipe the machine.",
   ],
 };

@@ -26,6 +26,7 @@ import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { warnOfPodBudgets } from "./pod_budgets.ts";
 
 type Disruption = NonNullable<Effect["disruption"]>;
 
@@ -75,7 +76,8 @@ export async function predictDisruptions(
     return [
       ...describeTotal(context.after, cluster, own),
       ...warnOfDrains(context.after, cluster, own),
-      ...await suggestPresets(context, cluster),
+      ...(await Promise.all([suggestPresets(context, cluster), findPodBudgets(context, cluster)]))
+        .flat(),
     ].map((effect) => ({ ref, ...effect }));
   }));
   return predicted.flat();
@@ -115,7 +117,8 @@ function warnOfDrains(state: StateView, cluster: string, effects: readonly Effec
       disruption?.purpose === purpose ? machines : []
     )
       .filter((machine) => {
-        const { settings, drainMode } = readDisruptionPolicy(state, cluster, machine);
+        const { settings, drainMode, hasChecks } = readDisruptionPolicy(state, cluster, machine);
+        if (hasChecks && purpose === Purpose.REMOVAL) return false;
         return drainMode === "basic" && settings.drain === undefined;
       });
   const advice = `${command(cluster, "--drain strict")} changes that`;
@@ -128,6 +131,16 @@ function warnOfDrains(state: StateView, cluster: string, effects: readonly Effec
   ].flatMap(([purpose, text]) =>
     affected(purpose).length === 0 ? [] : { text: `${text}; ${advice}.` }
   );
+}
+
+async function findPodBudgets(
+  { kubernetes, before }: PreviewContext,
+  cluster: string,
+): Promise<Words[]> {
+  const target = await findKubernetesTarget(cluster, readerOf(before));
+  const text = kubernetes && target &&
+    await warnOfPodBudgets(kubernetes, target, AbortSignal.timeout(LOOKUP_MS));
+  return text ? [{ text }] : [];
 }
 
 async function suggestPresets(
