@@ -189,7 +189,9 @@ function findFailure(
     probe &&
     (stored?.evidence === Evidence.PROBE || hasLasted(watch?.probeFailedMs, PROBE_FAILED_MS))
   ) return ofProbe(probe);
-  const [finding] = regressions(watch?.sample.findings ?? [], tolerated);
+  const finding = regressions(watch?.sample.findings ?? [], tolerated).find(({ isInconclusive }) =>
+    !isInconclusive
+  );
   // The long timeout of a reboot is for the firmware. After the boot, the short one applies.
   const isLate = finding !== undefined &&
     (stored?.evidence === Evidence.TIMEOUT || hasLasted(watch?.runningMs, FAILED_MS));

@@ -207,3 +207,17 @@ Deno.test("a failed outcome check is reported once it has lasted, and until it i
     deepStrictEqual(reports(at).map(({ second }) => second), seconds, name);
   }
 });
+
+Deno.test("failed calls do not shorten the time that a rebooted machine has", () => {
+  const counts = [false, true].map((isInconclusive) =>
+    reports(
+      () => ({
+        outcomes: [{ check: "node", message: "", isInconclusive }],
+        status: { preRebootBootId: "old" },
+      }),
+      [],
+      400,
+    ).length
+  );
+  deepStrictEqual(counts, [1, 0]);
+});
