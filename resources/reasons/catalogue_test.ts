@@ -74,6 +74,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer
+    HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
+    TaintNotInEffect
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
     WireGuardKeyRevoked
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
