@@ -38,7 +38,7 @@ export async function beginTestRun(report: (line: string) => void): Promise<Test
   const folder = await Deno.makeTempDir({ prefix: "batuta-tests-" });
   const mark = crypto.randomUUID();
   return {
-    env: { TMPDIR: folder, [MARK]: mark },
+    env: { TMPDIR: folder, XDG_STATE_HOME: folder, [MARK]: mark },
     async [Symbol.asyncDispose]() {
       // Repeat, because a process may start others or write files before it is killed.
       for (let round = 0; round < ROUNDS; round++) {

@@ -9,6 +9,7 @@
 
 import { findingsOf } from "../../soulstack/destiny/finding.ts";
 import type { Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
+import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import { Run, type RunAction, validateRunSpec } from "../../soulstack/destiny/plan/run.ts";
 import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
@@ -16,6 +17,7 @@ import { usageError } from "../usage.ts";
 import { Agent } from "./agent.ts";
 import { drive, EXIT, watchInterrupts } from "./drive.ts";
 import { batchesOf } from "./host_options.ts";
+import { HostRecords } from "./host_records.ts";
 import { readSecrets } from "./input_values.ts";
 import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_order.ts";
 import { Progress } from "./progress.ts";
@@ -46,15 +48,11 @@ export async function apply(
   const isDry = options.dryRun ?? options.check ?? false;
   const isJson = options.output === "json";
   const progress = new Progress({ isDry, isJson, showsDiff: options.diff });
-  checkStandardInput(options);
-  // An unset shell variable must not select every task.
-  if (options.tags && !parseTags(options.tags)) {
-    throw usageError("--tags must name at least one tag");
-  }
+  checkOptions(options);
   const targets = local ? [] : readTargets(options);
   if (options.listHosts) return listHosts(targets, progress);
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
-  let [run, hosts, signal]: [Run?, Connected?, AbortSignal?] = [];
+  let [run, hosts, signal, records]: [Run?, Connected?, AbortSignal?, HostRecords?] = [];
   try {
     const order = {
       ...readRunSpec(path, scenario, options, progress),
@@ -66,12 +64,20 @@ export async function apply(
     // Invalid input is reported before any host is contacted.
     if (!local) validateRunSpec({ ...order, hosts: [] }, true);
     signal = watchInterrupts();
+    records = new HostRecords(order.what, targets, options.state);
+    const session = {
+      progress,
+      signal,
+      cleanup,
+      records: "service" in order.what ? records : undefined,
+    };
     hosts = local
       ? describeLocal(await local, options)
-      : await connectHosts(targets, options, { progress, signal, cleanup });
+      : await connectHosts(targets, options, session);
     if (hosts.refusal !== undefined) return hosts.refusal;
+    const pending = records.readPending([KEEPER, ...hosts.agents.keys()]);
     run = new Run(
-      { ...order, ...spreadOf(order.what, hosts, options) },
+      { ...order, ...spreadOf(order.what, hosts, options), pending },
       (report) => progress.task(report),
     );
     checkLocal(run.plan);
@@ -84,16 +90,23 @@ export async function apply(
     );
     return EXIT.refused;
   }
-  const { what, sids } = run.plan;
-  const title = "scenario" in what ? `${what.service.name}/${what.scenario.name}` : what.name;
-  const where = sids.length === 1 ? sids.join() : `${sids.length} hosts`;
-  progress.note(`${isDry ? "Dry run of" : "Applying"} ${title} on ${where}`);
-  const end = await drive(run, hosts.agents, progress, signal);
+  progress.note(titleOf(run.plan));
+  const end = await drive(run, hosts.reach, records, progress, signal);
   if (end.kind === "commit") saveState(run.plan, end, hosts, options, progress);
   return conclude(end, options, progress);
 }
 
-function checkStandardInput(options: ApplyOptions): void {
+function titleOf({ what, sids, isDry }: Plan): string {
+  const title = "scenario" in what ? `${what.service.name}/${what.scenario.name}` : what.name;
+  const where = sids.length === 1 ? sids.join() : `${sids.length} hosts`;
+  return `${isDry ? "Dry run of" : "Applying"} ${title} on ${where}`;
+}
+
+function checkOptions(options: ApplyOptions): void {
+  // An unset shell variable must not select every task.
+  if (options.tags && !parseTags(options.tags)) {
+    throw usageError("--tags must name at least one tag");
+  }
   const { secrets, essence, sudoPasswordFile, inputFile = [], inventory = [] } = options;
   const files = [secrets, essence, sudoPasswordFile, ...inputFile, ...inventory];
   if (files.filter((file) => file === "-").length > 1) {
@@ -103,7 +116,11 @@ function checkStandardInput(options: ApplyOptions): void {
 
 function describeLocal(agent: Agent, options: ApplyOptions): Connected {
   const member = memberOf(mapOf(fromJson(agent.facts)), options);
-  return { members: [member], agents: new Map([[member.sid, agent]]) };
+  return {
+    members: [member],
+    agents: new Map([[member.sid, agent]]),
+    reach: () => Promise.resolve(agent),
+  };
 }
 
 /** Returns the part of the specification that says where the run goes, and in which batches. */

@@ -146,13 +146,15 @@ export function memberOf(facts: ValueMap, { coven = [], role = "" }: ApplyOption
 /** Rejects tasks that cannot run locally, before anything is changed. */
 export function checkLocal(plan: Plan): void {
   const findings = new Findings();
-  for (const { isOnKeeper, task: { action, node } } of plan.leaves) {
+  for (
+    const { isOnKeeper, task: { action, node } } of new Set(plan.leaves).difference(plan.deselected)
+  ) {
     if (action.kind !== "module") continue;
-    if (isOnKeeper) {
+    if (isOnKeeper && !/^core\.(?:vault|noop|debug)\./.test(action.module)) {
       findings.error(
         node.place,
         "keeper_required",
-        'A task with "on: keeper" needs a Keeper: move it to a scenario of its own',
+        `Module "${action.module}" needs a Keeper: give the task a tag, and pass that to --skip-tags`,
       );
     } else if (action.state === undefined && action.plugin === undefined) {
       findings.error(

@@ -3,7 +3,7 @@
 /** Prints the progress of a run, task by task, as text or as one JSON object per line. @module */
 
 import { styleText } from "node:util";
-import { type Finding, formatFinding } from "../../soulstack/destiny/finding.ts";
+import { type Finding, formatFault, formatFinding } from "../../soulstack/destiny/finding.ts";
 import type { Status } from "../../soulstack/destiny/plan/results.ts";
 import type { TaskReport } from "../../soulstack/destiny/plan/run.ts";
 import { isColorTerminal, terminalCode, writeOutput } from "../output_write.ts";
@@ -44,12 +44,6 @@ function zeroCounts() {
 
 function noteLines(notes: readonly string[]): string[] {
   return notes.flatMap((note) => note.trimEnd().split(/\r?\n/)).map(plain);
-}
-
-/** A message can end with the last lines of a program's output. */
-function faultLines(fault: Finding): string[] {
-  const [message = "", ...rest] = fault.message.split("\n");
-  return [formatFinding({ ...fault, message }), ...noteLines(rest)];
 }
 
 function diffLines(diff: string): string[] {
@@ -136,7 +130,11 @@ export class Progress {
   task(report: TaskReport): void {
     const { sid, name, notes, faults, attempts } = report;
     const diff = this.options.showsDiff ? report.diff : "";
-    const details = [...faults.flatMap(faultLines), ...noteLines(notes), ...diffLines(diff)];
+    const details = [
+      ...noteLines(faults.map(formatFault)),
+      ...noteLines(notes),
+      ...diffLines(diff),
+    ];
     this.#write({ type: "task", ...report, diff }, [
       this.#count(report) + this.#hostOf(sid) + plain(name) +
       (attempts > 1 ? ` (${attempts} attempts)` : ""),

@@ -2,20 +2,25 @@
 
 /** Connects to all hosts of `soulctl apply` before any of them is changed. @module */
 
+import { formatError } from "../../base/errors.ts";
+import { memoize } from "../../soulstack/destiny/memoize.ts";
 import type { Member } from "../../soulstack/destiny/plan/plan.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
 import { Agent } from "./agent.ts";
 import { Connector } from "./connector.ts";
 import { EXIT } from "./drive.ts";
+import type { HostRecords } from "./host_records.ts";
 import { type ApplyOptions, memberOf } from "./local_order.ts";
 import type { Progress } from "./progress.ts";
 import type { Target } from "./targets.ts";
 
 /** The hosts of a run. */
 export interface Connected {
-  /** Includes the hosts that are left out, which have no facts. */
+  /** Includes the hosts that are left out, with the facts that they reported last. */
   readonly members: readonly Member[];
   readonly agents: ReadonlyMap<string, Agent>;
+  /** Returns a host's agent, or why there is none. Connects to a delegate that is left out. */
+  readonly reach: (sid: string) => Promise<Agent | string>;
   /** The exit code, if the run must not start. */
   readonly refusal?: number;
 }
@@ -23,14 +28,29 @@ export interface Connected {
 export interface Session {
   readonly progress: Progress;
   readonly signal: AbortSignal;
+  /** Absent for a destiny, which sees no other hosts. */
+  readonly records: HostRecords | undefined;
   /** Closes the connections. */
   readonly cleanup: AsyncDisposableStack;
+}
+
+function connectLater(
+  targets: readonly Target[],
+  connector: Connector,
+  cleanup: AsyncDisposableStack,
+): (sid: string) => Promise<Agent | string> {
+  const connect = async (sid: string) => {
+    const target = targets.find(({ name }) => name === sid);
+    const agent = target && await connector.connect(target.readSettings());
+    return agent instanceof Agent ? cleanup.use(agent) : `cannot use ${sid}: ${agent?.error}`;
+  };
+  return memoize(targets.length, (sid) => connect(sid).catch(formatError));
 }
 
 export async function connectHosts(
   targets: readonly Target[],
   options: ApplyOptions,
-  { progress, signal, cleanup }: Session,
+  { progress, signal, cleanup, records }: Session,
 ): Promise<Connected> {
   const { covens, role } = memberOf({}, options);
   const agents = new Map<string, Agent>();
@@ -48,15 +68,18 @@ export async function connectHosts(
     else progress.absence(name, agent);
     show();
   }));
+  for (const [sid, { facts }] of agents) records?.storeFacts(sid, facts);
   const members = targets.map(({ name, traits, ...own }) => ({
     sid: name,
     covens: [...new Set([...own.covens, ...covens])],
     role: typeof traits["soul_role"] === "string" ? traits["soul_role"] : role,
     traits,
-    facts: mapOf(fromJson(agents.get(name)?.facts ?? {})),
+    facts: mapOf(fromJson(agents.get(name)?.facts ?? records?.readFacts(name) ?? {})),
   }));
+  const connect = connectLater(targets, connector, cleanup);
+  const reach = async (sid: string) => agents.get(sid) ?? await connect(sid);
   if (agents.size === selected.length || options.skipUnreachable && agents.size > 0) {
-    return { members, agents };
+    return { members, agents, reach };
   }
   const hasFailures = progress.countHosts("failed") > 0;
   const advice = agents.size > 0 && !hasFailures ? ": add --skip-unreachable to continue" : "";
@@ -66,5 +89,5 @@ export async function connectHosts(
     } of ${selected.length} hosts could not be used${advice}`,
   );
   progress.summary(false);
-  return { members, agents, refusal: hasFailures ? EXIT.failed : EXIT.unreachable };
+  return { members, agents, reach, refusal: hasFailures ? EXIT.failed : EXIT.unreachable };
 }

@@ -27,8 +27,11 @@ export interface Target {
   readonly name: string;
   readonly covens: readonly string[];
   readonly traits: ValueMap;
-  /** Absent for a host outside `--limit`, which is not contacted. */
+  /** Tells the machine apart from one with the same name in another inventory. */
+  readonly address: string;
+  /** Absent for a host outside `--limit`, which is contacted only for a delegated task. */
   readonly settings: HostSettings | undefined;
+  readonly readSettings: () => HostSettings;
 }
 
 /** Returns a function that prints each distinct warning once. */
@@ -108,6 +111,10 @@ export function readTargets(options: HostOptions): Target[] {
       name: each.name,
       covens: each.groups.flatMap((group) => covens.get(group) ?? []),
       traits: traitsOf(each, warn),
+      address: ["host", "port"].map((key) =>
+        each.vars[`ansible_${key}`] ?? each.vars[`ansible_ssh_${key}`]
+      ).join(":"),
+      readSettings: () => withDefaults(settingsOf(each, warn)),
       settings: limited.has(each) ? withDefaults(settingsOf(each, warn)) : undefined,
     }));
     if (options.sudoPasswordFile !== undefined && !targets.some(({ settings }) => settings?.sudo)) {

@@ -9,6 +9,7 @@
 
 import { codeOf, formatError } from "../../base/errors.ts";
 import { sh } from "../../base/shell.ts";
+import { listedNames } from "../../base/words.ts";
 import type { Value } from "../../lang/template/values.ts";
 import { SourceError } from "../../soulstack/destiny/finding.ts";
 import { fitsJson, type Json, toJson } from "../../soulstack/destiny/value.ts";
@@ -80,6 +81,16 @@ function printDrift(report: Fields, format: string): number {
   return has("failed") ? 1 : has("drifted") ? 3 : has("unsupported") ? 4 : 0;
 }
 
+function warnAboutLeftOutHosts({ incarnation, left_out_hosts: sids }: Fields): void {
+  if (typeof incarnation !== "string" || !Array.isArray(sids) || sids.length === 0) return;
+  const command = sh`soulctl incarnation hosts ${incarnation} follow`;
+  console.error(
+    `warning: these hosts have the covens of "${incarnation}", but are left out: ${
+      listedNames(sids)
+    }. To include all that have connected once: ${command}`,
+  );
+}
+
 async function follow(
   client: KeeperClient,
   reply: Fields,
@@ -109,6 +120,7 @@ export async function executeVerb(
       : isPaged
       ? client.list(ask, fields)
       : client.ask(ask, fields));
+    warnAboutLeftOutHosts(reply);
     if ("checked_at" in reply) {
       return printDrift(reply, output);
     }

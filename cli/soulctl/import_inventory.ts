@@ -7,11 +7,18 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import { redactTree } from "../../base/redact_tree.ts";
 import type { ValueMap } from "../../lang/template/values.ts";
 import { fitsJson, toJson } from "../../soulstack/destiny/value.ts";
-import { covensOf, settingsOf, traitsOf, type Warn } from "../../soulstack/hosts/host_settings.ts";
+import {
+  covensOf,
+  MAX_TRAIT_LENGTH,
+  settingsOf,
+  traitsOf,
+  type Warn,
+} from "../../soulstack/hosts/host_settings.ts";
 import { invalid } from "../../soulstack/hosts/inventory.ts";
 import { selectHosts } from "../../soulstack/hosts/limit.ts";
 import { readInventory } from "../soul/inventory_files.ts";
@@ -33,17 +40,19 @@ interface Soul {
   readonly ssh_target: Fields | null;
 }
 
-/** Traits are not secret, and the Keeper stores only short scalars. */
+/** Traits are not secret, and the Keeper limits their size. */
 function storable(traits: ValueMap, warn: Warn): Fields {
   const shown = redactTree(toJson(traits), { text: (text) => text, names: /pass$|pwd$/ }) as Fields;
   return Object.fromEntries(
     Object.entries(traits).flatMap(([key, value]) => {
       const json = toJson(value);
-      if (typeof json === "object" || !fitsJson(value) || String(json).length > 255) {
-        warn(`The variable "${key}" is left out: a trait is a number, a boolean or a short text`);
+      if (json === null || !fitsJson(value) || JSON.stringify(json).length > MAX_TRAIT_LENGTH) {
+        warn(
+          `The variable "${key}" is left out: a trait is a JSON value other than null, of at most ${MAX_TRAIT_LENGTH} characters`,
+        );
       } else if (!/^[\w.-]{1,63}$/.test(key)) {
         warn(`The variable "${key}" is left out: a trait's name has letters, digits and "._-"`);
-      } else if (shown[key] !== json) {
+      } else if (JSON.stringify(shown[key]) !== JSON.stringify(json)) {
         warn(`The variable "${key}" is left out because it looks like a secret: store it in Vault`);
       } else return [[key, json]];
       return [];
@@ -91,7 +100,7 @@ function readSouls({ inventory, host, ssh_provider }: ImportOptions): [Soul[], S
 /** Returns the fields that are set in `desired` and differ in `current`, if there are any. */
 function differing(desired: Fields | null, current: Fields | null = {}): Fields | undefined {
   const entries = Object.entries(desired ?? {})
-    .filter(([key, value]) => value !== undefined && current?.[key] !== value);
+    .filter(([key, value]) => value !== undefined && !isDeepStrictEqual(current?.[key], value));
   return entries.length > 0 ? Object.fromEntries(entries) : undefined;
 }
 

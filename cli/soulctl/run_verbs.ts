@@ -160,6 +160,7 @@ export const RUN_VERBS: readonly Verb[] = [
         'scenario to run, if several scenarios of the service have "create: true"',
       ),
       listOption("--coven <labels>", "covens (group labels) that select the hosts"),
+      option("--follow-covens", "use the hosts that have the covens at the time of each run"),
       listOption("--host <sid[=role]>", "use these hosts, regardless of their covens"),
       keyValueOption("--trait <key=value>", "key-value attribute of the incarnation"),
       option("--essence-file <file>", "file with values that override the service's parameters"),
@@ -235,9 +236,10 @@ export const RUN_VERBS: readonly Verb[] = [
   },
   {
     usage: "incarnation hosts <name> <mode>",
-    about: "append, remove or replace the hosts of an incarnation",
+    about:
+      "append, remove or replace the hosts of an incarnation; follow its covens, or pin its hosts",
     options: [
-      listOption("--host <sid[=role]>", "hosts to append, remove or set").makeOptionMandatory(),
+      listOption("--host <sid[=role]>", "hosts to append, remove or set"),
     ],
     ask: (client, { host, ...rest }) =>
       client.ask("PATCH /incarnations/{name}/hosts", { ...rest, hosts: hostsOf(host) }),

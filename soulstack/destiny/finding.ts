@@ -102,6 +102,12 @@ export function formatFinding({ file, line, column, severity, code, message }: F
   }`;
 }
 
+/** Like `formatFinding`, but keeps the lines of a program's output at the end of the message. */
+export function formatFault(fault: Finding): string {
+  const [message = "", ...rest] = showInvisible(fault.message).split("\n");
+  return [formatFinding({ ...fault, message }), ...rest].join("\n");
+}
+
 /** Returns the position for a finding about a whole file. */
 export function startOf(file: string): SourcePosition {
   return { file, line: 1, column: 1 };

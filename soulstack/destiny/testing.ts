@@ -22,6 +22,7 @@ import type { CommandOutput } from "./plan/command_output.ts";
 import type { HostRequest } from "./plan/host_progress.ts";
 import type { Member, RunSpec } from "./plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "./plan/run.ts";
+import type { PendingTasks } from "./plan/triggers.ts";
 import { Secrets } from "./secrets.ts";
 import { fieldOf } from "./value.ts";
 
@@ -76,6 +77,7 @@ export interface Answer {
   readonly status?: TaskStatus;
   readonly registerData?: JsonObject;
   readonly diff?: string;
+  readonly changes?: string[];
   readonly unpredictable?: string;
 }
 
@@ -134,6 +136,8 @@ export interface Played {
   /** `host:task,task` for each request, and `|` wherever all earlier requests had been answered. */
   readonly trace: string;
   readonly statuses: string;
+  /** The pending tasks at the end, for the next run. */
+  readonly pending: PendingTasks;
   readonly params: (JsonObject | undefined)[];
 }
 
@@ -164,6 +168,7 @@ export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played
   const params = requests.flatMap(({ tasks }) => tasks.map((task) => task.params));
   return {
     end: move,
+    pending: new Map([...order.pending ?? [], ...run.takePending()]),
     requests,
     reports,
     outputs,

@@ -34,6 +34,9 @@ export interface HostSettings extends Destination {
 /** Reports a setting that has no effect. */
 export type Warn = (message: string) => void;
 
+/** The size of a trait that a Keeper stores, as JSON. Each run has the traits of all its hosts. */
+export const MAX_TRAIT_LENGTH = 16_384;
+
 const PORT: Format = {
   pattern: /^(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])$/,
   wanted: "a port number",

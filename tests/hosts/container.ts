@@ -36,7 +36,9 @@ export interface Container extends Target, AsyncDisposable {
 }
 
 /** Steps of `hosts_test.ts` by name. Each step gets a new container. */
-export type Cases = Readonly<Record<string, (host: Container) => Promise<void>>>;
+export type Cases = Readonly<
+  Record<string, (host: Container, startAnother: () => Promise<Container>) => Promise<void>>
+>;
 
 /** Gives the container's apt a repository with the real packages that tests install. */
 export async function offerPackages(host: Container): Promise<void> {

@@ -6,9 +6,12 @@ import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { ROOT } from "../../scripts/tree.ts";
 import { type Cases, type Container, offerPackages } from "./container.ts";
+import { failEachTask, tasksIn } from "./failing_tasks.ts";
 
 interface Example {
   readonly name: string;
+  /** The tasks in execution order, if they are not those of `setup.yml`. */
+  readonly tasks?: readonly string[];
   /** A script that prints the input file. */
   readonly input: string;
   /** A script that uses the service, and its output. */
@@ -22,12 +25,22 @@ const FETCH = `import ssl, urllib.request as r
 print(r.urlopen("http://www.example.test/robots.txt", context=ssl.create_default_context(cafile="/opt/crt")).read().split()[0].decode())`;
 
 const EXAMPLES: readonly Example[] = [{
+  name: "hello",
+  tasks: tasksIn("hello", "scenario/setup.yml").toSpliced(
+    -1,
+    0,
+    ...tasksIn("hello", "destiny/page/tasks/main.yml"),
+  ),
+  input: "echo '{root: /srv/hello, password: marked-hello}'",
+  use: ["ls /srv/hello/private | xargs", "password reloaded settings.conf"],
+  drift: ["rm /srv/hello/public/index.html", /create .*index\.html/],
+}, {
   name: "base-host",
   input: `ssh-keygen -q -t ed25519 -N '' -f /opt/key
     echo "admins: [{name: deploy, keys: ['$(cat /opt/key.pub)']}]"`,
   use: [
-    `${SSH} deploy@127.0.0.1 sudo id -un; sshd -T | grep ^permitroot`,
-    "root\npermitrootlogin no",
+    `${SSH} deploy@127.0.0.1 sudo id -un; ssh -o BatchMode=yes nobody@127.0.0.1 2>&1 | grep -o '(publickey.*)'`,
+    "root\n(publickey)",
   ],
   drift: [
     `cat /etc/ssh/ssh_host_ed25519_key.pub >> ~deploy/.ssh/authorized_keys
@@ -55,8 +68,8 @@ const EXAMPLES: readonly Example[] = [{
   input:
     `echo "{clients: 10.0.0.0/8, users: [{name: shop, password: marked-it's-1}, {name: blog, password: marked-other-2}]}"`,
   use: [
-    `PGPASSWORD="marked-it's-1" psql -h 127.0.0.1 -U shop -Atc 'select current_database()'`,
-    "shop",
+    `PGPASSWORD="marked-it's-1" psql -h 127.0.0.1 -U shop -Atc 'select current_database()' -c 'show listen_addresses'`,
+    "shop\n*",
   ],
   drift: [
     `cd /; runuser -u postgres -- psql -qc "alter role shop password 'other'"`,
@@ -65,7 +78,10 @@ const EXAMPLES: readonly Example[] = [{
   ],
 }];
 
-async function checkExample(host: Container, { name, input, use, drift }: Example): Promise<void> {
+async function checkExample(
+  host: Container,
+  { name, tasks, input, use, drift }: Example,
+): Promise<void> {
   const apply = async (code: number, flags = "") => {
     const said = await host.sh(
       `batuta soulctl apply /opt/${name} --input-file /opt/input.yml ${flags} 2>&1 && echo 0 || echo $?`,
@@ -74,9 +90,14 @@ async function checkExample(host: Container, { name, input, use, drift }: Exampl
     doesNotMatch(said, /marked|PRIVATE KEY/);
     return said;
   };
-  await host.copyIn(join(ROOT, "docs/examples", name), `/opt/${name}`);
   await host.sh(`{ ${input}\n} >/opt/input.yml`);
+  await failEachTask(name, tasks ?? tasksIn(name, "scenario/setup.yml"), async (folder) => {
+    await host.copyIn(folder, `/opt/${name}`);
+    return await apply(1);
+  });
+  await host.copyIn(join(ROOT, "docs/examples", name), `/opt/${name}`);
   await apply(0);
+  strictEqual(await host.sh(use[0]), use[1]);
   match(await apply(0), /^0 changed/m);
   const [damage, ...findings] = drift;
   await host.sh(damage);
@@ -88,7 +109,9 @@ async function checkExample(host: Container, { name, input, use, drift }: Exampl
 }
 
 export const EXAMPLE_CASES: Cases = {
-  async "the example services converge, change nothing the second time, and find drift"(host) {
+  async "the example services converge after each task has failed once, change nothing the second time, and find drift"(
+    host,
+  ) {
     await offerPackages(host);
     await host.sh(`echo 127.0.0.1 localhost www.example.test $(hostname) >/etc/hosts
       apt-get -qq install openssh-client openssl >/dev/null`);

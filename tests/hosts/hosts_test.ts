@@ -15,6 +15,7 @@ import { prepareDebianRoot } from "./debian_root.ts";
 import { EXAMPLE_CASES } from "./example_cases.ts";
 import { PACKAGE_CASES } from "./package_cases.ts";
 import { PATCH_CASES } from "./patch_cases.ts";
+import { ROLLING_CASES } from "./rolling_cases.ts";
 import { SERVICE_CASES } from "./service_cases.ts";
 import { SSH_CASES } from "./ssh_cases.ts";
 import { SYSTEM_CASES } from "./system_cases.ts";
@@ -55,13 +56,14 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...EXAMPLE_CASES,
       ...SSH_CASES,
       ...PATCH_CASES,
+      ...ROLLING_CASES,
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;
     if (!WITH_FULL_TIER && !REQUIRED.test(name)) continue;
     await t.step(name, async () => {
       await using host = await startContainer(root, out);
-      await check(host);
+      await check(host, () => startContainer(root, out));
     });
   }
 });

@@ -32,7 +32,7 @@ class Workspace {
     return new Deno.Command(join(this.bin, name), {
       args,
       cwd: this.folder,
-      env: { VAULT_TOKEN: "marked-token" },
+      env: { VAULT_TOKEN: "marked-token", XDG_STATE_HOME: `${this.folder}.state` },
       stdin: "null",
       stdout: "piped",
       stderr: "piped",

@@ -18,6 +18,14 @@ export const USER_CASES: Cases = {
     strictEqual(found?.registerData?.stdout, "");
   },
 
+  async "core.user takes a user out of a group"(host) {
+    const user = (more = {}) => task("user.present", { name, ...more });
+    await converge(host, user({ groups: ["sudo", "adm"] }));
+    await converge(host, user({ groups_absent: ["sudo", "none"] }));
+    strictEqual(await host.sh("id -Gn app"), "app adm");
+    await refuse(host, user({ groups_absent: [name] }), /primary group/);
+  },
+
   async "core.user manages the home, comment, password and SSH keys"(host) {
     const user = (more = {}) => task("user.present", { name, ...more });
     const keys = () => host.sh("cat ~app/.ssh/authorized_keys");

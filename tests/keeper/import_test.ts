@@ -12,7 +12,7 @@ const HOSTS = `
 [web_servers]
 Web1 ansible_host=10.0.0.1 ansible_ssh_common_args='-J gate' port=80 db_password=hunter2
 [db]
-10.0.0.5:2222 list=[1]
+10.0.0.5:2222 list=[1] site="{'port': 1, 'a': [2]}" users="[{'password': 'hunter2'}]"
 [all:vars]
 ansible_user=ops
 ansible_become=yes
@@ -47,7 +47,7 @@ stackTest("an inventory is imported into a Keeper, repeatably", async (stack) =>
   const db = {
     sid: "10.0.0.5",
     covens: ["db"],
-    traits: {},
+    traits: { list: [1], site: { port: 1, a: [2] } },
     ssh_target: { ...login, ssh_port: 2222 },
   };
   assert.deepEqual(await stored(), [db, web]);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-/** Checks out 0.2.0 from git, and runs its agent against this Keeper. */
+/** Checks out each release from git, and runs its agent against this Keeper. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -10,24 +10,31 @@ import { ROOT } from "../../scripts/tree.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
 import { runProgram } from "../support/run_program.ts";
 import { ADMIN, readFolder, serviceFiles, soulDocument, untilOnline } from "./agents.ts";
-import { stackTest } from "./harness.ts";
+import { type Stack, stackTest } from "./harness.ts";
 import { soulctlIn } from "./operator.ts";
 import { startProcess } from "./processes.ts";
 import { TIMINGS } from "./site.ts";
 
-const RELEASE = "23b901b7";
+const RELEASES = { "0.2.0": "23b901b7", "0.3.0": "2f9d4277" };
 
-stackTest("an agent of 0.2.0 works with this Keeper", async (stack, t) => {
+for (const [version, commit] of Object.entries(RELEASES)) {
+  stackTest(
+    `an agent of ${version} works with this Keeper`,
+    (stack, t) => checkAgent(stack, t, version, commit),
+  );
+}
+
+async function checkAgent(stack: Stack, t: Deno.TestContext, version: string, commit: string) {
   const [{ folder }, sid] = [stack, "old.test"];
   if (
-    await runProgram("git", ["cat-file", "-e", RELEASE], { cwd: ROOT }).then(
+    await runProgram("git", ["cat-file", "-e", commit], { cwd: ROOT }).then(
       () => false,
       () => true,
     )
   ) {
-    return void await t.step({ name: `needs the commit ${RELEASE}`, ignore: true, fn() {} });
+    return void await t.step({ name: `needs the commit ${commit}`, ignore: true, fn() {} });
   }
-  const archive = ["archive", "--prefix=release/", `--output=${folder}/release.tar`, RELEASE];
+  const archive = ["archive", "--prefix=release/", `--output=${folder}/release.tar`, commit];
   await runProgram("git", archive, { cwd: ROOT });
   await runProgram("tar", ["-xf", "release.tar"], { cwd: folder });
   const { fleet, url } = await stack.startKeeper("a", TIMINGS);
@@ -56,10 +63,12 @@ stackTest("an agent of 0.2.0 works with this Keeper", async (stack, t) => {
     assert.match(Deno.readTextFileSync(`${folder}/site/private/password`), /MARKED-333/);
   });
 
-  await t.step("it runs an ad-hoc command", async () => {
+  await t.step("it runs an ad-hoc command, and the list shows its version", async () => {
+    assert.ok((await soulctl("souls list")).includes(version));
     assert.match(await soulctl(`exec --host ${sid} -- expr 4700 + 11`), /\b4711\b/);
   });
 
+  if (version !== "0.2.0") return;
   await t.step("a task that needs a newer agent says so", async () => {
     await stack.register(
       "app",
@@ -75,4 +84,4 @@ stackTest("an agent of 0.2.0 works with this Keeper", async (stack, t) => {
       /too old for core.agent.restarted/,
     );
   });
-});
+}

@@ -153,33 +153,50 @@ recordingTest(
   },
 );
 
-recordingTest(
-  "the Keeper's database of 0.2.0 opens whole",
-  "data/released/23b901b7/keeper",
-  async (recording, t) => {
-    const missing = listMissingPrograms().join(", ");
-    if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
-    await using stack = await startStack();
-    const { admin, fleet } = await openRelease(stack, recording);
-    const calls: [file: string, operation: string, input?: object][] = [
-      ...Object.entries(REPLIES),
-      ["batch-list", "voyage.list"],
-      ["errand-list", "errand.list"],
-      ["schedule-list", "cadence.list"],
-      ["schedule-runs-drift", "cadence.runs", { cadence_id: "drift" }],
-      ["incarnation-get-demo", "incarnation.get", { name: "demo" }],
-      ["incarnation-get-locked", "incarnation.get", { name: "locked" }],
-      ["incarnation-history-demo", "incarnation.history", { name: "demo" }],
-    ];
-    for (const [file, name, input] of calls) {
-      await compareReply(admin, recording, file, name, input);
-    }
-    const tasks = JSON.parse(recording.read("expected/tasks-with-output.json"));
-    const run = { name: "demo", apply_id: "01MAXPWYY88N0RXQVRNNWK3T8P", with_output: true };
-    assert.deepEqual(project(await admin("run.tasks", run), tasks), tasks);
-    const { items } = await admin("soul.list", { status: "ssh" });
-    assert.deepEqual(items.map((host: Reply) => host.last_seen_at !== null), [true]);
-    const { appliedInput, spec } = await getIncarnation(fleet.sql, fleet.seal, "demo", ANY_STATUS);
-    assert.deepEqual(appliedInput, spec.input);
-  },
-);
+for (
+  const [version, commit, apply_id] of [["0.2.0", "23b901b7", "01MAXPWYY88N0RXQVRNNWK3T8P"], [
+    "0.3.0",
+    "2f9d4277",
+    "01MB3K3RX1QN4ZE331W21QGX02",
+  ]]
+) {
+  recordingTest(
+    `the Keeper's database of ${version} opens whole`,
+    `data/released/${commit}/keeper`,
+    async (recording, t) => {
+      const missing = listMissingPrograms().join(", ");
+      if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+      await using stack = await startStack();
+      const { admin, fleet } = await openRelease(stack, recording);
+      const calls: [file: string, operation: string, input?: object][] = [
+        ...Object.entries(REPLIES),
+        ["batch-list", "voyage.list"],
+        ["errand-list", "errand.list"],
+        ["schedule-list", "cadence.list"],
+        ["schedule-runs-drift", "cadence.runs", { cadence_id: "drift" }],
+        ["incarnation-get-demo", "incarnation.get", { name: "demo" }],
+        ["incarnation-get-locked", "incarnation.get", { name: "locked" }],
+        ["incarnation-history-demo", "incarnation.history", { name: "demo" }],
+      ];
+      for (const [file, name, input] of calls) {
+        await compareReply(admin, recording, file, name, input);
+      }
+      const tasks = JSON.parse(recording.read("expected/tasks-with-output.json"));
+      const run = { name: "demo", apply_id, with_output: true };
+      assert.deepEqual(project(await admin("run.tasks", run), tasks), tasks);
+      const { items } = await admin("soul.list", { status: "ssh" });
+      assert.deepEqual(items.map((host: Reply) => host.last_seen_at !== null), [true]);
+      const { appliedInput, spec } = await getIncarnation(
+        fleet.sql,
+        fleet.seal,
+        "demo",
+        ANY_STATUS,
+      );
+      if (version === "0.2.0") return assert.deepEqual(appliedInput, spec.input);
+      assert.match(JSON.stringify(appliedInput), /example-4711/);
+      for (const kind of ["provider", "profile"]) {
+        await compareReply(admin, recording, `${kind}-list`, `${kind}.list`);
+      }
+    },
+  );
+}

@@ -1,5 +1,6 @@
 name: base-host
 description: A hardened Debian or Ubuntu host whose administrators log in with SSH keys
+fail_on_exit_code: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -1,5 +1,6 @@
 name: nginx
 description: A static site behind nginx with TLS, on Debian or Ubuntu
+fail_on_exit_code: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -1,5 +1,6 @@
 name: notice
 description: One text on every host, below a folder with the host's name
+fail_on_exit_code: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -1,5 +1,6 @@
 name: postgresql
 description: A PostgreSQL server with a database for each user, on Debian or Ubuntu
+fail_on_exit_code: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -103,10 +103,13 @@ export function checkShape(node: Node, shape: Shape, name: string, findings: Fin
   } else if (typeof value === "string") {
     if (form !== undefined) checkForm(value, form, node, findings);
     if (choices?.includes(value) === false) {
+      const advice = items
+        ? `write [${value}] or ${choices.join(" or ")}`
+        : suggest(value, choices);
       findings.error(
         node.place,
         "enum_invalid",
-        `${name} cannot be ${JSON.stringify(value)}: ${suggest(value, choices)}`,
+        `${name} cannot be ${JSON.stringify(value)}: ${advice}`,
       );
     }
   } else if (typeof value === "bigint" && range && (value < range[0] || value > range[1])) {

@@ -23,6 +23,13 @@ export const HOST_STATES = {
   ...RESTART_STATES,
 };
 
+const PRINT: ModuleState = {
+  description: "Prints its parameters, whatever their names, with secrets masked.",
+  params: {},
+  isOpen: true,
+  result: [],
+};
+
 export const MODULE_STATES: ReadonlyMap<string, ModuleState> = new Map<string, ModuleState>(
-  Object.entries({ ...HOST_STATES, ...COPY_STATES, ...KEEPER_STATES }),
+  Object.entries({ ...HOST_STATES, ...COPY_STATES, ...KEEPER_STATES, "core.debug.print": PRINT }),
 );

@@ -113,9 +113,9 @@ export const SOFTWARE_STATES = {
   },
   "core.pkg.upgraded": {
     description:
-      "Upgrades all installed packages except the held ones. With Debian's apt, it installs new dependencies and removes nothing.",
+      "Upgrades all installed packages except the held ones. With Debian's apt, it finishes half-installed packages, installs new dependencies and removes nothing. It warns about upgrades that are kept back.",
     params: {},
-    result: ["packages"],
+    result: ["packages", "kept_back"],
   },
   "core.pkg.absent": {
     description:

@@ -52,6 +52,9 @@ export const SYSTEM_STATES = {
       uid: id,
       shell: optional("string", "Login shell.", { form: PATH }),
       home: optional("string", "Home directory. Its content is not moved.", { form: PATH }),
+      groups_absent: optional("strings", "Supplementary groups that the user must not be in.", {
+        form: OPERAND,
+      }),
       create_home: preset("boolean", false, "Create a missing home directory from `/etc/skel`."),
       comment: optional("string", "Full name or description (GECOS).", {
         form: matching(/^[^:\0\r\n]*$/, 'one line without ":"'),

@@ -21,6 +21,7 @@ import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
+import { PRINT } from "../source/module_task.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fromJson, mapOf } from "../value.ts";
 import { hasFailed, registerOf, type Result, type Status } from "./results.ts";
@@ -76,7 +77,7 @@ export function evaluateResult(
   try {
     // `creates`, `unless` or `onlyif` skipped the command, so there is no exit code to evaluate.
     if (reported.fields?.["skipped"] === true) return reported;
-    const result = applyResultConditions(reported, sent);
+    const result = judgeExitCode(applyResultConditions(reported, sent), sent);
     const { until } = action;
     if (until !== undefined && !evaluateCondition(until, withSelf(result, sent))) {
       if (isDry) return { status: "unknown", notes: [`waits until ${until.text}`] };
@@ -90,7 +91,7 @@ export function evaluateResult(
         status: "failed",
         notes: hasFailed(result)
           ? result.notes ?? []
-          : [...result.notes ?? [], ...getOutputTail(result, sent)],
+          : [...reported.notes ?? [], ...getOutputTail(result, sent)],
         faults: [...findings, ...result.faults ?? []],
         wantsRetry: true,
       };
@@ -134,12 +135,22 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
   return {
     status,
     ...(status !== "skipped" || "reason" in fields) && { fields },
-    notes: [...event.changes, ...event.warnings.map((warning) => `warning: ${warning}`)],
+    notes: [
+      ...event.changes,
+      ...action.module === PRINT && status === "ok" ? printedBy(task) : [],
+      ...event.warnings.map((warning) => `warning: ${warning}`),
+    ],
     diff: task.noDiff ? "" : event.diff,
     faults: hasFailed({ status })
       ? sourceError(place, code, explainError(action.module, code, message)).findings
       : [],
   };
+}
+
+function printedBy({ params = {} }: RenderedTask): string[] {
+  return Object.entries(params).map(([name, value]) =>
+    `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`
+  );
 }
 
 function withSelf(result: Result, { scope }: SentTask): Scope {
@@ -158,8 +169,29 @@ function getOutputTail({ fields = {} }: Result, { task }: SentTask): string[] {
 
 /** Whether a command exited with a non-zero code and the task has no condition that checks it. */
 function hasUnseenExitCode({ fields }: Result, { action }: SentTask): boolean {
-  return (fields?.["exit_code"] ?? 0n) !== 0n &&
-    (action.failedWhen ?? action.changedWhen ?? action.until) === undefined;
+  const { failedWhen, changedWhen, until } = action;
+  return (fields?.["exit_code"] ?? 0n) !== 0n && typeof failedWhen !== "boolean" &&
+    ![failedWhen, changedWhen, until].some((each) =>
+      typeof each === "object" && each.parsed.reads.some(({ path }) => path.includes("exit_code"))
+    );
+}
+
+function judgeExitCode(result: Result, sent: SentTask): Result {
+  const code = result.fields?.["exit_code"] ?? 0n;
+  if (code === 0n || hasFailed(result)) return result;
+  const tail = getOutputTail(result, sent);
+  if (sent.action.failsOnExitCode) {
+    const { findings } = sourceError(
+      sent.place,
+      "exit_code",
+      `The command exited with code ${code}`,
+    );
+    return { ...result, status: "failed", notes: tail, faults: findings };
+  }
+  if (!hasUnseenExitCode(result, sent)) return result;
+  const warning =
+    `warning: the exit code ${code} does not fail the task: set "fail_on_exit_code: true" in the manifest, or test it in "failed_when"`;
+  return { ...result, notes: [...result.notes ?? [], ...tail, warning] };
 }
 
 function applyResultConditions(reported: Result, sent: SentTask): Result {
@@ -169,14 +201,7 @@ function applyResultConditions(reported: Result, sent: SentTask): Result {
     : changedWhen ?? reported.status === "changed";
   const status = isChanged ? "changed" : "ok";
   const result: Result = hasFailed(reported) ? reported : { ...reported, status };
-  if (hasUnseenExitCode(reported, sent)) {
-    const warning =
-      'warning: a non-zero exit code does not fail the task without "failed_when: register.self.exit_code != 0"';
-    return {
-      ...result,
-      notes: [...reported.notes ?? [], ...getOutputTail(reported, sent), warning],
-    };
-  }
+
   if (typeof failedWhen !== "object") return result;
   const { fields = {}, faults = [] } = reported;
   if (!evaluateCondition(failedWhen, withSelf(result, sent))) {

@@ -64,3 +64,27 @@ Deno.test("a loop runs over the host's own result or traits", () => {
   );
   deepStrictEqual(params.flatMap((each) => each?.v ?? []), ["a1", "a2", "a3", "b1", "b2", "b3"]);
 });
+
+Deno.test("a non-zero exit code warns or fails, unless the task tests it", () => {
+  const run = (keys: string, isStrict: boolean) => {
+    const files = scenario([exec("x", keys), noop("y")]);
+    const manifest = `${files["service.yml"]}\nfail_on_exit_code: ${isStrict}`;
+    const { reports, trace } = play({ ...files, "service.yml": manifest }, {
+      answer: ({ name }) => name === "x" ? { registerData: { stderr: "bad", exit_code: 3 } } : {},
+    });
+    return `${trace} ${reports[0]?.status} ${reports[0]?.notes}`;
+  };
+  match(run("changed_when: false", false), /^a:x,y ok bad,warning: the exit code 3/);
+  match(run("failed_when: register.self.stderr == ''", false), /ok bad,warning/);
+  match(run("changed_when: register.self.exit_code == 0", false), /ok $/);
+  match(run("changed_when: false", true), /^a:x failed bad$/);
+  match(run("retry: {count: 2}", true), /^a:x \| a:x failed/);
+  match(run("failed_when: register.self.exit_code > 3", true), /a:y ok $/);
+});
+
+Deno.test("core.debug.print shows values, and neither shows nor sends a secret", () => {
+  const task = "{module: core.debug.print, params: {n: '${ [1 + 1] }', s: 'vault:a/b#c'}}";
+  const { reports, params } = play(scenario([task]), { vault: { "a/b": { c: "sesame" } } });
+  deepStrictEqual(reports[0]?.notes, ["n: [2]", "s: REDACTED"]);
+  deepStrictEqual(params, [{ n: [2], s: "REDACTED" }]);
+});

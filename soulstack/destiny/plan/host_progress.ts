@@ -19,10 +19,13 @@ import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
 import { chainOf, type Entry, mayMakeSecrets, needsServerEvaluation } from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
 import { hasFailed, type Result } from "./results.ts";
+import { tagsOf } from "./tags.ts";
+import type { Triggers } from "./triggers.ts";
 import type { Iteration, View } from "./view.ts";
 
 /** A batch of tasks for one host that can run without evaluating results in between. */
 export interface HostRequest {
+  /** The host that runs the tasks, which may do so for another host. */
   readonly sid: string;
   /** The sequence number of the request for this host, starting at 0. */
   readonly passage: number;
@@ -36,6 +39,8 @@ export interface Job {
   readonly entry: Entry;
   /** The iteration to run. Absent until the task is known to apply to this host. */
   readonly turn?: Iteration;
+  /** Whether more iterations of the task follow. */
+  readonly hasNext?: boolean;
   sent?: SentTask;
   attempts: number;
   /**
@@ -43,17 +48,25 @@ export interface Job {
    * none.
    */
   hasChanged?: boolean;
+  /** Whether an attempt failed after a change, or without saying whether it made one. */
+  isInDoubt?: boolean;
   result?: Result;
 }
 
 const SKIPPED: Result = { status: "skipped" };
 
-const MISSED: Result = {
-  status: "skipped",
-  notes: [
-    'warning: "onchanges" triggered this task, but a failure skipped it and the next run may not trigger it again: run it manually if needed',
-  ],
-};
+const PENDING = 'warning: "onchanges" triggered this task, so it stays pending until it succeeds';
+const INHERITED = "pending since an earlier run";
+
+/** What the hosts of a run share. */
+export interface RunContext {
+  readonly view: View;
+  readonly triggers: Triggers;
+  /** The number of requests that each host has received. */
+  readonly passages: Map<string, number>;
+  /** The hosts that get no further requests. */
+  readonly lost: Set<string>;
+}
 
 /** Marks a task whose decision is deferred to a later request. */
 const LATER = Symbol("later");
@@ -62,6 +75,7 @@ const LATER = Symbol("later");
 export class HostProgress {
   readonly sid: string;
   readonly #view: View;
+  readonly #context: RunContext;
   readonly #onEnd: (job: Job, result: Result) => void;
   /** The remaining jobs of the step, in reverse order. */
   #ahead: Job[] = [];
@@ -69,17 +83,19 @@ export class HostProgress {
   #taken: Job[] = [];
   #told = 0;
   #out: Job[] = [];
+  /** The receiver of the in-flight request, and its number. */
+  #target = "";
   #passage = 0;
   #planIndex = 0;
   #isRescuing = false;
-  #isLost = false;
+
   /** Set when a dry run did not send a task, whose effect a later task may depend on. */
   #hasWithheld = false;
 
   /** `onEnd` is called for each job, in source order. */
-  constructor(sid: string, view: View, onEnd: (job: Job, result: Result) => void) {
+  constructor(sid: string, context: RunContext, onEnd: (job: Job, result: Result) => void) {
     this.sid = sid;
-    this.#view = view;
+    [this.#context, this.#view] = [context, context.view];
     this.#onEnd = onEnd;
   }
 
@@ -96,7 +112,8 @@ export class HostProgress {
     for (let job = this.#ahead.pop(); job !== undefined; job = this.#ahead.pop()) {
       const decision = this.#tryToDecide(job);
       if (decision === undefined) continue;
-      const isAlone = decision !== LATER && "task" in decision && restartsAgent(decision.task);
+      const isAlone = decision !== LATER && "task" in decision &&
+        (restartsAgent(decision.task) || job.turn?.delegate !== undefined);
       if (
         decision === LATER ||
         "task" in decision &&
@@ -114,16 +131,21 @@ export class HostProgress {
       }
       decision.task.planIndex = job.sent?.task.planIndex ?? this.#planIndex++;
       job.sent = decision;
-      job.attempts++;
+      if (job.attempts++ === 0) this.#context.triggers.count(job.entry, this.sid, 1);
       this.#out.push(job);
       if (isAlone) break;
       // After a failure the agent skips the rest of a request, which here may still have to run.
       if (this.#isRescuing || this.#hasWithheld || needsServerEvaluation(decision.action)) break;
     }
     const [first] = this.#out;
-    return first && {
-      sid: this.sid,
-      passage: this.#passage++,
+    if (first === undefined) return undefined;
+    const { passages } = this.#context;
+    this.#target = first.turn?.delegate ?? this.sid;
+    this.#passage = passages.get(this.#target) ?? 0;
+    passages.set(this.#target, this.#passage + 1);
+    return {
+      sid: this.#target,
+      passage: this.#passage,
       delayMs: first.attempts > 1 ? first.sent?.action.delayMs ?? 0 : 0,
       tasks: this.#out.flatMap(({ sent }) => sent?.task ?? []),
     };
@@ -131,7 +153,7 @@ export class HostProgress {
 
   /** Whether a message belongs to the in-flight request. */
   awaits(passage: number): boolean {
-    return this.#out.length > 0 && passage === this.#passage - 1;
+    return this.#out.length > 0 && passage === this.#passage;
   }
 
   /** Records a task event. Late and duplicate events are ignored. */
@@ -142,12 +164,15 @@ export class HostProgress {
       this.#ahead.at(-1) === job
     ) return;
     if (
-      event.status === TaskStatus.CANCELLED && this.#isRescuing && job.entry.onfail.length === 0
+      event.status === TaskStatus.CANCELLED && this.#isStopped(job.entry)
     ) {
       return this.#settle(job, SKIPPED);
     }
     const { action, isDry } = job.sent;
     const last = evaluateResult(event, job.sent);
+    // A task that was stopped cannot list its changes.
+    job.isInDoubt ||= hasFailed(last) &&
+      (event.changes.length > 0 || last.isStopped === true && event.error !== undefined);
     job.hasChanged ||= event.status === TaskStatus.CHANGED && action.changedWhen === undefined;
     const result = job.hasChanged && last.status === "ok"
       ? { ...last, status: "changed" as const }
@@ -166,9 +191,10 @@ export class HostProgress {
   }
 
   /** Ends the request. A task without an answer may or may not have run, and counts as failed. */
-  finish(loss: string | undefined): void {
+  finish(loss: string | undefined, wasSent: boolean): void {
     const open = this.#out.filter((job) => job.result === undefined && this.#ahead.at(-1) !== job);
-    this.#isLost ||= loss !== undefined || open.length > 0;
+    if (loss !== undefined || open.length > 0) this.#context.lost.add(this.#target);
+    for (const job of open) job.isInDoubt ||= wasSent;
     for (const job of open) this.#settle(job, lost(job, loss));
     this.#out = [];
   }
@@ -181,16 +207,43 @@ export class HostProgress {
         this.#view.results.add(next.entry, this.sid, next.result);
       }
       this.#isRescuing ||= hasFailed(next.result);
-      const isMissed = next.result.status === "skipped" && this.#wasDue(next.entry);
-      this.#onEnd(next, isMissed ? MISSED : next.result);
+      this.#track(next, next.result);
+      this.#onEnd(next, this.#withTriggerNotes(next, next.result));
     }
   }
 
-  /** Whether `onchanges` triggered this task, but a failure prevents it from running. */
-  #wasDue({ onchanges, onfail }: Entry): boolean {
-    const { plan, results } = this.#view;
-    return this.#isRescuing && !plan.isDry && onfail.length === 0 &&
-      results.of(onchanges, this.sid).some(({ status }) => status === "changed");
+  #track({ entry, sent, isInDoubt, hasNext }: Job, result: Result): void {
+    const { triggers } = this.#context;
+    const canChange = sent?.action.changedWhen !== false && sent?.task.params?.read_only !== true;
+    const mayHaveChanged = isInDoubt && canChange && hasFailed(result);
+    if (sent && result.status !== "changed" && !mayHaveChanged) triggers.count(entry, this.sid, -1);
+    const isMissed = this.#view.plan.deselected.has(entry)
+      ? !tagsOf(entry).includes("never")
+      : hasFailed(result) || result.status === "skipped" && this.#isRescuing;
+    if (isMissed || !hasNext) triggers.end(entry, this.sid, !isMissed);
+  }
+
+  /** In a dry run, a pending task is drift even if its module cannot predict a change. */
+  #withTriggerNotes({ entry }: Job, result: Result): Result {
+    const [{ triggers }, { isDry }] = [this.#context, this.#view.plan];
+    if (entry.onchanges.length === 0) return result;
+    const withNote = (note: string) => ({ ...result, notes: [...result.notes ?? [], note] });
+    if (hasFailed(result) || result.status === "skipped" && !result.isBlind) {
+      return !isDry && triggers.isPending(entry, this.sid) ? withNote(PENDING) : result;
+    }
+    if (!chainOf(entry).some((each) => triggers.isInherited(each, this.sid))) return result;
+    return { ...withNote(INHERITED), ...isDry && { status: "changed" } };
+  }
+
+  /** After a failure, only `onfail` tasks run, and the `always` of blocks that this host began. */
+  #isStopped({ onfail, cleanup, isOnKeeper }: Entry): boolean {
+    if (!this.#isRescuing || onfail.length > 0) return false;
+    if (cleanup === undefined) return true;
+    const [{ results, plan }, { body, block }] = [this.#view, cleanup];
+    const hasBegun = (isOnKeeper ? [this.sid, ...plan.sids] : [this.sid]).some((sid) =>
+      results.of(body, sid).some(({ status }) => status !== "skipped")
+    );
+    return !hasBegun || results.of(block.leaves.slice(body.length), this.sid).some(hasFailed);
   }
 
   #tryToDecide(job: Job): Result | SentTask | typeof LATER | undefined {
@@ -218,8 +271,10 @@ export class HostProgress {
   #decide(job: Job): Result | SentTask | typeof LATER | undefined {
     const { entry, turn } = job;
     const [view, { sid }] = [this.#view, this];
-    if (this.#isLost) return this.#isRescuing ? SKIPPED : lost(job, undefined);
-    if (this.#isRescuing && entry.onfail.length === 0) return SKIPPED;
+    if (this.#context.lost.has(turn?.delegate ?? (entry.delegator ? "" : sid))) {
+      return this.#isRescuing ? SKIPPED : lost(job, undefined);
+    }
+    if (this.#isStopped(entry)) return SKIPPED;
     if (view.plan.deselected.has(entry)) return SKIPPED;
     const gate = this.#gateOf(entry);
     if (gate === LATER) return LATER;
@@ -231,12 +286,15 @@ export class HostProgress {
       if (blind !== undefined && this.#out.length > 0) return LATER;
       if (blind !== undefined) return view.isRuledOut(blind, sid) ? SKIPPED : unknown(blind.reads);
       const turns = view.isFor(entry, sid) ? view.listIterations(entry, sid) : [];
-      for (const each of turns.reverse()) this.#ahead.push({ entry, turn: each, attempts: 0 });
+      for (const [index, turn] of turns.reverse().entries()) {
+        this.#ahead.push({ entry, turn, attempts: 0, hasNext: index > 0 });
+      }
       return turns.length === 0 ? SKIPPED : undefined;
     }
     if ("status" in gate) return gate;
     const { action, node: { place } } = entry.task;
-    const task = renderTask(entry.task, turn.scope);
+    const ofHost = turn.delegate ? view.plan.scopeOf(turn.delegate) : turn.scope;
+    const task = renderTask(entry.task, turn.scope, ofHost);
     if (task === undefined || action.kind !== "module") return { status: "ok" };
     return {
       action,
@@ -257,6 +315,7 @@ export class HostProgress {
     const gate = { onchangesIdx: [] as number[], onfailIdx: [] as number[] };
     const conditions = (["onfail", "onchanges"] as const).flatMap((key) =>
       chainOf(entry).filter(({ task }) => task[key].length > 0)
+        .filter((each) => key === "onfail" || !this.#context.triggers.isInherited(each, this.sid))
         .map(({ task, registers }) => ({
           key,
           sources: task[key].flatMap((name) => registers.get(name)?.leaves ?? []),

@@ -24,6 +24,10 @@ export interface Entry {
   readonly onchanges: readonly Entry[];
   readonly onfail: readonly Entry[];
   readonly isOnKeeper: boolean;
+  /** The innermost task with `delegate_to`: this one, or an enclosing one. */
+  readonly delegator: Entry | undefined;
+  /** For a task under `always`: the tasks of its block, and the block itself. */
+  readonly cleanup: { readonly body: readonly Entry[]; readonly block: Entry } | undefined;
   /** The module calls and assertions of this entry: the entry itself, or its descendants. */
   readonly leaves: readonly Entry[];
 }
@@ -48,8 +52,10 @@ export function chainOf(entry: Entry | undefined): Entry[] {
 }
 
 /** Whether the agent cannot decide if the task failed, so that the task must end its request. */
-export function needsServerEvaluation({ failedWhen, until, output }: ModuleAction): boolean {
-  return typeof failedWhen === "object" || until !== undefined || output.size > 0;
+export function needsServerEvaluation(action: ModuleAction): boolean {
+  const { failedWhen, until, output, failsOnExitCode } = action;
+  return typeof failedWhen === "object" || until !== undefined || output.size > 0 ||
+    failsOnExitCode;
 }
 
 /** Whether a task may change the run's list of hosts. */
@@ -66,7 +72,12 @@ export function mayMakeSecrets({ task: { action } }: Entry): boolean {
 /** @throws SourceError if the sources of a destiny are missing. */
 export function outlineOf(tasks: readonly Task[]): Outline {
   const leaves: Entry[] = [];
-  const place = (task: Task, parent: Entry | undefined, registers: Map<string, Entry>) => {
+  const place = (
+    task: Task,
+    parent: Entry | undefined,
+    registers: Map<string, Entry>,
+    cleanup = parent?.cleanup,
+  ) => {
     const { action, node } = task;
     const named = (
       key: "reads" | "onchanges" | "onfail",
@@ -84,15 +95,21 @@ export function outlineOf(tasks: readonly Task[]): Outline {
       onchanges: named("onchanges"),
       onfail: named("onfail"),
       isOnKeeper: task.on === "keeper" || parent?.isOnKeeper === true,
+      delegator: parent?.delegator,
+      cleanup,
       leaves: [] as Entry[],
     };
+    if (task.delegateTo) entry.delegator = entry;
     if (entry.isOnKeeper) checkKeeperTask(entry);
     const first = leaves.length;
     if (first > MAX_TASKS) {
       throw sourceError(node.place, "limit_exceeded", `A run may have at most ${MAX_TASKS} tasks`);
     }
-    if (action.kind === "block") action.tasks.forEach((each) => place(each, entry, registers));
-    else if (action.kind !== "apply") leaves.push(entry);
+    if (action.kind === "block") {
+      action.tasks.forEach((each) => place(each, entry, registers));
+      const own = { body: leaves.slice(first), block: entry };
+      action.always?.forEach((each) => place(each, entry, registers, own));
+    } else if (action.kind !== "apply") leaves.push(entry);
     else if (action.destiny === undefined) {
       throw sourceError(
         node.place,
@@ -113,19 +130,19 @@ export function outlineOf(tasks: readonly Task[]): Outline {
 
 /** The linter reads a destiny alone, so it cannot see the host selection of an `apply`. */
 function checkKeeperTask(entry: Entry): void {
-  const chooser = chainOf(entry).find(({ task: { on, where, serial, runsOnce } }) =>
-    typeof on === "object" || where || serial || runsOnce
+  const chooser = chainOf(entry).find(({ task: { on, where, serial, runsOnce, delegateTo } }) =>
+    typeof on === "object" || where || serial || runsOnce || delegateTo
   );
   if (chooser === undefined) return;
   throw sourceError(
     chooser.task.node.place,
     "keeper_target_conflict",
-    `Task "${entry.task.name}" runs on the Keeper, so its destiny cannot be applied with "where", "serial", "run_once" or covens`,
+    `Task "${entry.task.name}" runs on the Keeper, so its destiny cannot be applied with "where", "serial", "run_once", "delegate_to" or covens`,
   );
 }
 
-/** Whether `require` makes a task wait until all hosts have finished the current step. */
-function waitsFor(entry: Entry, step: ReadonlySet<Entry>): boolean {
+/** Whether `require` makes a task wait until all hosts have finished one of these tasks. */
+export function requires(entry: Entry, step: ReadonlySet<Entry>): boolean {
   return chainOf(entry).some(({ task: { require }, leaves, registers }) =>
     leaves[0] === entry &&
     (require === "all" ||
@@ -149,7 +166,8 @@ function groupsOf(leaves: readonly Entry[]): Group[] {
 
 function canFollow(entry: Entry, before: Entry, step: ReadonlySet<Entry>): boolean {
   const { action } = before.task;
-  if (mayChangeHosts(before) || mayMakeSecrets(before) || waitsFor(entry, step)) return false;
+  if (mayChangeHosts(before) || mayMakeSecrets(before) || requires(entry, step)) return false;
+  if (entry.delegator || before.delegator || entry.cleanup !== before.cleanup) return false;
   if (entry.isOnKeeper !== before.isOnKeeper || entry.reads.some((each) => step.has(each))) {
     return false;
   }

@@ -22,6 +22,7 @@ import { mergeEssence } from "./essence.ts";
 import { type Entry, mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
 import { KEEPER } from "./results.ts";
 import { selectTasks, type TagSelection } from "./tags.ts";
+import type { PendingTasks } from "./triggers.ts";
 
 /** A host from the registry, with the facts that it reported. */
 export interface Member {
@@ -73,10 +74,16 @@ export interface RunSpec {
    * `maxFailures` hosts in total have failed.
    */
   readonly batches?: { readonly size: number; readonly maxFailures: number } | undefined;
+  /** The triggered tasks that earlier runs did not finish. */
+  readonly pending?: PendingTasks;
+  /** Replays a run that 0.3.0 or earlier began, whose steps do not end where the hosts change. */
+  readonly isUnordered?: boolean;
 }
 
 /** A run whose input passed validation. */
-export interface Plan extends Outline, Pick<RunSpec, "what" | "secrets" | "isDry"> {
+export interface Plan extends Outline, Pick<RunSpec, "what" | "secrets" | "isDry" | "isUnordered"> {
+  /** All hosts, including those that are left out, sorted. */
+  readonly members: readonly Member[];
   /** The SIDs of the hosts that get tasks, sorted. */
   readonly sids: readonly string[];
   /** The tasks that their tags exclude from the run. */
@@ -110,7 +117,7 @@ export function acceptInput(order: RunSpec): ValueMap {
 
 /** Validates the input and builds the plan. @throws SourceError */
 export function makePlan(order: RunSpec): Plan {
-  const { what, secrets, nowMs, isDry } = order;
+  const { what, secrets, nowMs, isDry, isUnordered = false } = order;
   const unit = "scenario" in what ? what.scenario : what;
   const [bare, input] = [
     { values: {}, secrets, nowMs, tolerate: order.tolerate, vaultScope: vaultScopeOf(what) },
@@ -149,7 +156,18 @@ export function makePlan(order: RunSpec): Plan {
     extend(sid === KEEPER ? ofRun : scopes.get(sid) ?? ofRun, { compute });
   const sids = [...scopes.keys()].filter((sid) => !omitted.has(sid));
   const isPartial = selection.isPartial || sids.length < scopes.size;
-  return { ...outline, ...selection, isPartial, what, secrets, isDry, sids, scopeOf };
+  return {
+    ...outline,
+    ...selection,
+    isPartial,
+    isUnordered,
+    what,
+    secrets,
+    isDry,
+    members,
+    sids,
+    scopeOf,
+  };
 }
 
 /** Returns the paths that `vault()` may read if the input chooses them. */

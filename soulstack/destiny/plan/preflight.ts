@@ -16,6 +16,7 @@ import { mayChangeHosts, mayMakeSecrets } from "./outline.ts";
 import type { Plan } from "./plan.ts";
 import { renderTask } from "./render.ts";
 import { KEEPER } from "./results.ts";
+import { serialOf } from "./schedule.ts";
 import { View, viewOf } from "./view.ts";
 
 /** @throws SourceError with every error that can be found before the run starts. */
@@ -32,6 +33,7 @@ export function preflight(plan: Plan): void {
         );
       }
     });
+  for (const { pacer } of plan.groups) if (pacer) attempt(() => serialOf(pacer, plan, 1));
   // The tasks from this one on depend on hosts that are not known yet.
   const end = plan.leaves.findIndex(mayChangeHosts);
   for (const entry of end < 0 ? plan.leaves : plan.leaves.slice(0, end)) {
@@ -43,7 +45,9 @@ export function preflight(plan: Plan): void {
     attempt(() => {
       for (const sid of entry.isOnKeeper ? [KEEPER] : plan.sids) {
         if (view.isFor(entry, sid)) {
-          view.listIterations(entry, sid).forEach(({ scope }) => renderTask(task, scope));
+          view.listIterations(entry, sid).forEach(({ scope, delegate }) =>
+            renderTask(task, scope, delegate ? plan.scopeOf(delegate) : scope)
+          );
         }
       }
     });

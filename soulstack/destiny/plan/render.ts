@@ -18,7 +18,7 @@ import { renderCell, renderCells } from "../expression/cell.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { lazyMap, type Scope, valueIn } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
-import { RENDERED, reportParams, SENT_AS } from "../source/module_task.ts";
+import { PRINT, RENDERED, reportParams, SENT_AS } from "../source/module_task.ts";
 import { executableFor, type PluginPin } from "../source/plugins.ts";
 import { templateError } from "../source/sources.ts";
 import type { ModuleAction, Task } from "../source/task.ts";
@@ -36,13 +36,15 @@ export function lengthOf({ params, name }: RenderedTask): number {
 }
 
 /**
- * Renders a module call. For an assertion, checks its conditions and returns `undefined`.
+ * Renders a module call. For an assertion, checks its conditions and returns `undefined`. `ofHost`
+ * has the facts of the host that runs the task.
  *
  * @throws SourceError
  */
 export function renderTask(
   { action, name, node, register = "" }: Task,
   scope: Scope,
+  ofHost = scope,
 ): RenderedTask | undefined {
   if (action.kind === "assert") {
     const broken = action.that.find((each) => !evaluateCondition(each, overHosts(scope)));
@@ -63,15 +65,17 @@ export function renderTask(
   const isTemplate = action.module === RENDERED;
   const params = isTemplate
     ? withContent(given, action, scope, node.place)
+    : action.module === PRINT
+    ? mapOf(scope.secrets.maskValue(given))
     : SENT_AS.has(action.module)
     ? withSource(given, action)
     : given;
   const task = create(RenderedTaskSchema, {
     name,
     register,
-    module: SENT_AS.get(action.module) ?? action.module,
+    module: action.module === PRINT ? "core.noop.run" : SENT_AS.get(action.module) ?? action.module,
     params: toJson(storable(params, node.place)) as JsonObject,
-    ...action.plugin && { plugin: pluginOf(action.plugin, scope, node.place) },
+    ...action.plugin && { plugin: pluginOf(action.plugin, ofHost, node.place) },
     noLog: action.isUnlogged,
     noDiff: action.isUnlogged || scope.secrets.areIn([given, fieldOf(params, "content") ?? null]),
     timeout: action.timeoutMs === undefined ? "" : `${action.timeoutMs}ms`,

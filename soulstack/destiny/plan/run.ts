@@ -15,7 +15,6 @@ import type { Value, ValueMap } from "../../../lang/template/values.ts";
 import type { TaskEvent } from "../../../proto/gen/soul/keeper_pb.ts";
 import {
   type Finding,
-  Findings,
   findingsOf,
   showInvisible,
   SourceError,
@@ -23,17 +22,19 @@ import {
 } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
-import { HostProgress, type HostRequest, type Job } from "./host_progress.ts";
-import { type Entry, type Group, mayChangeHosts } from "./outline.ts";
+import { HostProgress, type HostRequest, type Job, type RunContext } from "./host_progress.ts";
+import { mayChangeHosts } from "./outline.ts";
 import { acceptInput, makePlan, membersOf, type Plan, type RunSpec } from "./plan.ts";
 import { finalState, preflight } from "./preflight.ts";
 import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
+import { batchesOf, type Step, stepsOf } from "./schedule.ts";
+import { type PendingTasks, Triggers } from "./triggers.ts";
 import { View } from "./view.ts";
 
 /** The next action that the caller must take for a run. */
 export type RunAction =
   | { readonly kind: "request"; readonly request: HostRequest }
-  | { readonly kind: "wait"; readonly sids: ReadonlySet<string> }
+  | { readonly kind: "wait" }
   | { readonly kind: "commit"; readonly state: ValueMap | undefined }
   /** `faults` lists run-level errors, such as an invalid state. Task errors are in the reports. */
   | { readonly kind: "lock"; readonly faults: readonly Finding[] };
@@ -67,8 +68,11 @@ export class Run {
   readonly #onReport: OnReport;
   readonly #view: View;
   readonly #lanes = new Map<string, HostProgress>();
-  readonly #steps: Iterator<readonly [readonly Entry[], readonly string[]], undefined>;
-  readonly #busy = new Set<string>();
+  readonly #context: RunContext;
+  readonly #steps: Iterator<Step, undefined>;
+  readonly #batches: readonly (readonly string[])[] | undefined;
+  /** The hosts that have a request, each with the host whose tasks it runs. */
+  readonly #busy = new Map<string, HostProgress>();
   #ready: HostProgress[] = [];
   readonly #failed = new Set<string>();
   /** The member list that a task reloaded. It takes effect at the next step. */
@@ -79,10 +83,13 @@ export class Run {
     try {
       this.#view = new View(makePlan(order));
       preflight(this.plan);
+      this.#batches = order.batches && batchesOf(this.plan, order.batches.size);
     } catch (error) {
       throw new SourceError(masked(findingsOf(error), order.secrets));
     }
     [this.#order, this.#onReport, this.#steps] = [order, onReport, this.#walk()];
+    const triggers = new Triggers(this.#view, order.pending);
+    this.#context = { view: this.#view, triggers, passages: new Map(), lost: new Set() };
   }
 
   get plan(): Plan {
@@ -97,10 +104,10 @@ export class Run {
       for (let lane = this.#ready.pop(); lane !== undefined; lane = this.#ready.pop()) {
         const request = lane.request();
         if (request === undefined) continue;
-        this.#busy.add(lane.sid);
+        this.#busy.set(request.sid, lane);
         return { kind: "request", request };
       }
-      if (this.#busy.size > 0) return { kind: "wait", sids: this.#busy };
+      if (this.#busy.size > 0) return { kind: "wait" };
       const faults = this.#adoptHosts();
       if (faults.length > 0) return { kind: "lock", faults };
       const [entries, sids] = this.#steps.next().value ?? [];
@@ -111,22 +118,30 @@ export class Run {
     }
   }
 
+  /**
+   * Returns the pending tasks of each host for which they have changed. The caller must store them
+   * before it sends the requests that it has, and at the end.
+   */
+  takePending(): PendingTasks {
+    return this.#context.triggers.takeChanges();
+  }
+
   /** Records a task event from a host. */
   record(sid: string, event: TaskEvent): void {
-    this.#lanes.get(sid)?.record(event);
+    this.#busy.get(sid)?.record(event);
   }
 
   /** Ends a request. `loss` is the reason why the host gets no further requests, if any. */
-  finish(sid: string, passage: number, loss?: string): void {
-    const lane = this.#lanes.get(sid);
+  finish(sid: string, passage: number, loss?: string, wasSent = true): void {
+    const lane = this.#busy.get(sid);
     if (!lane?.awaits(passage)) return;
-    lane.finish(loss);
+    lane.finish(loss, wasSent);
     this.#busy.delete(sid);
     this.#ready.push(lane);
   }
 
   #openLane(sid: string): HostProgress {
-    const lane = new HostProgress(sid, this.#view, (job, result) => {
+    const lane = new HostProgress(sid, this.#context, (job, result) => {
       if (hasFailed(result)) this.#failed.add(sid);
       if (sid === KEEPER && mayChangeHosts(job.entry)) {
         this.#newHosts = result.fields?.["members"] ?? this.#newHosts;
@@ -152,45 +167,34 @@ export class Run {
     }
   }
 
-  *#walk(): Generator<readonly [readonly Entry[], readonly string[]], undefined> {
-    for (const batch of this.#batches()) {
-      for (const group of this.plan.groups) {
-        for (const wave of this.#wavesOf(group, batch ?? this.plan.sids)) {
-          for (const step of group.steps) {
-            yield [
-              step,
-              step[0]?.isOnKeeper ? [KEEPER] : group.pacer ? wave : batch ?? this.plan.sids,
-            ];
-          }
-        }
-      }
+  *#walk(): Generator<Step, undefined> {
+    for (const batch of this.#batches ?? [undefined]) {
+      if (this.#failed.size > (this.#order.batches?.maxFailures ?? 0)) break;
+      yield* stepsOf(this.#view, batch);
     }
+    this.#reportForeignTasks();
   }
 
-  /** `undefined` stands for all hosts, which a task can change during the run. */
-  *#batches(): Generator<readonly string[] | undefined, void, void> {
-    const [{ batches }, { sids }] = [this.#order, this.plan];
-    if (batches === undefined) return yield undefined;
-    for (let at = 0; at < sids.length; at += batches.size) {
-      if (this.#failed.size <= batches.maxFailures) yield sids.slice(at, at + batches.size);
+  #reportForeignTasks(): void {
+    const { what, isDry } = this.plan;
+    for (const { sid, task, isKept } of this.#context.triggers.listForeign()) {
+      const note = isKept
+        ? `warning: this task is pending since an earlier run: run the scenario "${task.scenario}" again`
+        : "warning: this task was pending, but is no longer in the sources: do it manually if needed";
+      this.#onReport({
+        sid,
+        name: task.name,
+        module: "pending",
+        address: undefined,
+        place: "scenario" in what ? what.scenario.place : what.place,
+        status: isDry ? "changed" : "skipped",
+        isIgnored: false,
+        attempts: 0,
+        notes: [note],
+        diff: "",
+        faults: [],
+      }, () => undefined);
     }
-  }
-
-  #wavesOf({ pacer }: Group, sids: readonly string[]): (readonly string[])[] {
-    const serial = pacer?.task.serial;
-    if (pacer === undefined || serial === undefined) return [sids];
-    // A host whose condition fails to evaluate is selected, so the error is reported in its batch.
-    const { chosen = [], others = [] } = Object.groupBy(
-      sids,
-      (sid) =>
-        new Findings().attempt(() => this.#view.isFor(pacer, sid)) === false ? "others" : "chosen",
-    );
-    const size = serial.endsWith("%")
-      ? Math.ceil(chosen.length * parseInt(serial) / 100)
-      : Number(serial);
-    const waves = [others];
-    for (let at = 0; at < chosen.length; at += size) waves.push(chosen.slice(at, at + size));
-    return waves;
   }
 
   #end(): RunAction {
@@ -207,8 +211,10 @@ export class Run {
 /** @throws SourceError with the problems of the whole run, or only of its input. */
 export function validateRunSpec(order: RunSpec, isInputOnly: boolean): void {
   try {
-    if (isInputOnly) acceptInput(order);
-    else preflight(makePlan(order));
+    if (isInputOnly) return void acceptInput(order);
+    const plan = makePlan(order);
+    preflight(plan);
+    if (order.batches) batchesOf(plan, order.batches.size);
   } catch (error) {
     throw new SourceError(masked(findingsOf(error), order.secrets));
   }
@@ -230,7 +236,8 @@ function reportOf(
   secrets: Secrets,
 ): TaskReport {
   const { status, notes = [], diff = "", faults = [] } = result;
-  const { action, node, name } = task;
+  const { action, node } = task;
+  const name = turn?.delegate ? `${task.name} (on ${turn.delegate})` : task.name;
   const ignored = hasFailed(result) ? undefined : result.fields?.["ignored_error"];
   const head = {
     sid,

@@ -35,7 +35,10 @@ function answer({ name }: { name: string }, sid: string): ReturnType<NonNullable
 Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
   for (
     const [tasks, trace] of [
-      [[noop("x"), noop("y", "on: [db, eu]")], "a:x b:x,y c:x"],
+      [[noop("x"), noop("y", "on: [db, eu]")], "a:x b:x c:x | b:y"],
+      [[noop("x", "on: [db]"), noop("y", "on: [web]")], "b:x c:x | a:y"],
+      [[noop("x", "when: soulprint.self.sid == 'c'"), noop("y")], "c:x | a:y b:y c:y"],
+      [[noop("x"), noop("y", "on: [none]"), noop("z", "where: 'true'")], "a:x,z b:x,z c:x,z"],
       [[noop("x", "on: [db], run_once: true")], "b:x"],
       [
         [exec("x", "register: r"), noop("y", "where: register.r.stdout != 'b'")],
@@ -287,7 +290,7 @@ Deno.test("Run sends each host the same requests regardless of the order of repl
       const earlier = `r${Math.floor(random() * index)}`;
       const keys = [
         `register: r${index}`,
-        pick("", "", "serial: 2", "run_once: true", "on: [db]"),
+        pick("", "", "serial: 2", "run_once: true", "on: [db]", "delegate_to: a"),
         pick(
           "",
           "",

@@ -24,7 +24,8 @@ export function parseTags(
   return tags.only.length + tags.skip.length > 0 ? tags : undefined;
 }
 
-function tagsOf(entry: Entry): string[] {
+/** Returns the tags of a task, with those that it inherits. */
+export function tagsOf(entry: Entry): string[] {
   return chainOf(entry).flatMap(({ task }) => task.tags);
 }
 
@@ -42,7 +43,9 @@ function isSelected(entry: Entry, { only, skip }: TagSelection, out: ReadonlySet
   if (tags.includes("never")) return isNamed(only);
   if (isAlways || only.length === 0 || matches(tags, only)) return true;
   // A selected task keeps its handlers, and the assertions that guard the run stay in force.
-  return [...entry.onchanges, ...entry.onfail].some((source) => !out.has(source)) ||
+  return [...entry.onchanges, ...entry.onfail, ...entry.cleanup?.body ?? []].some((source) =>
+    !out.has(source)
+  ) ||
     entry.task.action.kind === "assert" && entry.reads.every((source) => !out.has(source));
 }
 

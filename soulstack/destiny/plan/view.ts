@@ -8,11 +8,11 @@
  */
 
 import { isList, type ValueMap } from "../../../lang/template/values.ts";
-import { renderCell, renderCells, renderItems } from "../expression/cell.ts";
+import { type Cell, renderCell, renderCells, renderItems } from "../expression/cell.ts";
 import { evaluateCondition, type Expression } from "../expression/expression.ts";
 import type { Read } from "../expression/parse.ts";
 import { extend, lazyMap, type Scope, valueIn } from "../expression/scope.ts";
-import { sourceError } from "../finding.ts";
+import { Findings, sourceError, suggest } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import { MAX_TASKS } from "../source/tasks.ts";
 import { fieldOf, mapOf, textsOf } from "../value.ts";
@@ -25,12 +25,22 @@ export interface Iteration {
   readonly scope: Scope;
   /** The index or key of the loop item. */
   readonly label?: string;
+  /** The host that runs the task in place of the current one. */
+  readonly delegate?: string;
 }
 
 /** In a scenario, expressions that cover all hosts see each register as a map keyed by SID. */
 export function overHosts(scope: Scope): Scope {
   const register = scope.values["registers"];
   return register === undefined ? scope : extend(scope, { register });
+}
+
+/** Whether the conditions or the covens of a task may read a result, also through `vars`. */
+function dependsOnResults({ task: { when, where, on } }: Entry): boolean {
+  return typeof on === "object" && on.kind !== "constant" ||
+    [when, where].some((each) =>
+      each?.parsed.reads.some(({ path: [name] }) => /^(?:registers?|vars)$/.test(name))
+    );
 }
 
 /** A plan together with the results so far. */
@@ -43,8 +53,8 @@ export class View {
   constructor(public plan: Plan, readonly isAssumed = (_: Expression) => false) {}
 
   /** Switches to the hosts of another plan that has the same tasks. */
-  adoptHosts({ sids, scopeOf }: Plan): void {
-    this.plan = { ...this.plan, sids, scopeOf };
+  adoptHosts({ members, sids, scopeOf }: Plan): void {
+    this.plan = { ...this.plan, members, sids, scopeOf };
     this.#insides.clear();
   }
 
@@ -54,6 +64,19 @@ export class View {
       chainOf(entry).every((each) =>
         this.#admits(each, sid) && (!each.task.runsOnce || this.#firstOf(each) === sid)
       );
+  }
+
+  /** Whether a host may get a task, by the conditions that depend on no result. Ignores tags. */
+  mayBeFor(entry: Entry, sid: string): boolean {
+    return chainOf(entry).every((each) =>
+      (each.parent?.reads.length ?? 0) > 0 && each.registers !== this.plan.registers ||
+      new Findings().attempt(() =>
+          each.reads.length > 0 && dependsOnResults(each)
+            ? each.task.on === "keeper" || each.task.on?.kind !== "constant" ||
+              this.#hasCovens(each.task.on, this.topOf(sid))
+            : this.#admits(each, sid)
+        ) !== false
+    );
   }
 
   /** Whether a task does not apply to a host, regardless of the results that the task reads. */
@@ -66,8 +89,40 @@ export class View {
       !this.isFor(entry, sid);
   }
 
-  /** Returns the iterations of a task on a host: one for each loop item, or one without a loop. */
+  /** Returns the iterations of a task on a host: one for each loop item and each delegate. */
   listIterations(entry: Entry, sid: string): Iteration[] {
+    const { delegator } = entry;
+    const cell = delegator?.task.delegateTo;
+    const items = this.#listItems(entry, sid);
+    if (delegator === undefined || cell === undefined) return items;
+    return items.flatMap((item) =>
+      this.#findDelegates(cell, delegator === entry ? item.scope : this.#scopeOf(delegator, sid))
+        .map((delegate) => ({ ...item, delegate }))
+    );
+  }
+
+  #findDelegates(cell: Cell, scope: Scope): string[] {
+    const { members } = this.plan;
+    const names = textsOf(renderCell(cell, scope));
+    const sids = (names.length > 0 ? names : [""]).flatMap((text) => {
+      const name = text.trim().toLowerCase();
+      const found = members.filter(({ sid, covens }) =>
+        sid.toLowerCase() === name || covens.includes(name)
+      );
+      if (found.length > 0) return found.map(({ sid }) => sid);
+      const known = new Set(members.flatMap(({ sid, covens }) => [...covens, sid]));
+      throw sourceError(
+        cell.node.place,
+        "delegate_unknown",
+        `Cannot delegate to "${text}", which is no host or coven of this run: ${
+          suggest(name, known)
+        }`,
+      );
+    });
+    return [...new Set(sids)];
+  }
+
+  #listItems(entry: Entry, sid: string): Iteration[] {
     const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
     if (loop === undefined) return [{ scope }];
     const items = renderItems(loop.items, overHosts(scope));
@@ -122,19 +177,21 @@ export class View {
       /^(registers?|soulprint)$/.test(path[0])
     );
     if (isEarly && !evaluateCondition(when, scope)) return false;
-    if (typeof on === "object") {
-      const covens = textsOf(renderCell(on, scope));
-      if (covens.includes(String(fieldOf(valueIn(scope, "incarnation"), "name")))) {
-        throw sourceError(
-          on.node.place,
-          "on_incarnation_name",
-          'The name of the incarnation is not a coven: omit "on" to run on all its hosts',
-        );
-      }
-      const carried = fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "covens") ?? [];
-      if (!covens.every((coven) => isList(carried) && carried.includes(coven))) return false;
-    }
+    if (typeof on === "object" && !this.#hasCovens(on, scope)) return false;
     return evaluateCondition(where, scope) && (isEarly || evaluateCondition(when, scope));
+  }
+
+  #hasCovens(on: Cell, scope: Scope): boolean {
+    const covens = textsOf(renderCell(on, scope));
+    if (covens.includes(String(fieldOf(valueIn(scope, "incarnation"), "name")))) {
+      throw sourceError(
+        on.node.place,
+        "on_incarnation_name",
+        'The name of the incarnation is not a coven: omit "on" to run on all its hosts',
+      );
+    }
+    const carried = fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "covens") ?? [];
+    return covens.every((coven) => isList(carried) && carried.includes(coven));
   }
 
   #scopeOf(entry: Entry, sid: string, item: ValueMap = {}): Scope {

@@ -86,6 +86,7 @@ export function readDefinition(
     destinies: new Map(
       listDependencies(sources, folder).map(({ name }) => [name, findDestiny(name)]),
     ),
+    failsOnExitCode: node?.get("fail_on_exit_code")?.value === true,
     customModules: readCustomModules(
       node?.get("modules")?.items.flatMap((each) => each.get("name") ?? []),
       node,

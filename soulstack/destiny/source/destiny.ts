@@ -46,6 +46,7 @@ export function readDestiny(sources: Sources, folder: string): Destiny | undefin
       seen,
       includeFolders: [join(folder, "tasks")],
       templateFolders: [folder],
+      failsOnExitCode: node?.get("fail_on_exit_code")?.value === true,
       customModules: readCustomModules(node?.get("required_modules")?.items, node, findings),
     },
   );

@@ -24,6 +24,9 @@ import type { ModuleAction, TaskListContext } from "./task.ts";
 /** The module state that renders a template. */
 export const RENDERED = "core.file.rendered";
 
+/** The module state that prints values. A host receives `core.noop.run` instead. */
+export const PRINT = "core.debug.print";
+
 /** The module states that read the repository, each with the state that a host receives instead. */
 export const SENT_AS: ReadonlyMap<string, string> = new Map([
   [RENDERED, "core.file.present"],
@@ -87,6 +90,8 @@ export function readModuleAction(
     findSource: readSource(module, params.get("source"), node, unit),
     changedWhen: verdict("changed_when"),
     failedWhen: verdict("failed_when"),
+    failsOnExitCode: unit.failsOnExitCode && state?.result.includes("exit_code") === true &&
+      !node.get("failed_when") && !retry?.get("until"),
     until: readExpression(retry?.get("until"), { ...after, without: IMPURE }),
     attempts: typeof count === "bigint" ? Number(count) : 1,
     delayMs: readDuration(retry?.get("delay"), 0, findings) ?? DEFAULT_RETRY_DELAY_MS,

@@ -16,6 +16,7 @@ import type { Findings } from "../finding.ts";
 import { type NamedTypes, readContract } from "../input/contract.ts";
 import { describeInputFields } from "../input/field.ts";
 import { type Essence, variesByHost } from "./essence.ts";
+import { checkHostSelection } from "./host_selection.ts";
 import { Registers } from "./registers.ts";
 import { FILES } from "./shapes.ts";
 import type { Sources } from "./sources.ts";
@@ -43,6 +44,7 @@ export interface ServiceContext {
   readonly schema: Node | undefined;
   readonly destinies: ReadonlyMap<string, Destiny | undefined>;
   readonly customModules: CustomModules;
+  readonly failsOnExitCode: boolean;
   readonly essence: Essence;
   /** The input fields that any scenario declares. */
   readonly inputsOfAll: ReadonlySet<string>;
@@ -98,6 +100,7 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
     includeFolders: [folder, join(service.folder, "scenario")],
     templateFolders: [folder, service.folder],
   });
+  checkHostSelection(tasks, findings);
   const stateChanges = parts.flatMap((part) =>
     readStateChanges(
       part.get("state_changes"),
@@ -106,7 +109,6 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
       service.schema,
     )
   );
-  const validate = readRules(parts, inputNames, findings);
   // An input field from `covenant.yml` may be used only by another scenario.
   checkChoices(
     new Map([...input].filter(([key]) => node.get("input")?.get(key))),
@@ -122,7 +124,7 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
     input,
     vars,
     compute,
-    validate,
+    validate: readRules(parts, inputNames, findings),
     tasks,
     stateChanges,
   };

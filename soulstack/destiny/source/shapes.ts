@@ -92,6 +92,7 @@ const items: Shape = {
 const as = text("the name of each item", IDENTIFIER);
 const value: Shape = { about: "the value" };
 const tag = text("a tag", form(/^\w[\w.:-]*$/, 'a tag such as "config"; write several as [a, b]'));
+const failOnExitCode = flag("a non-zero exit code fails a command without failed_when");
 const vaultScope = list(
   "the secrets that vault() may read if the input chooses the path",
   text(
@@ -122,6 +123,7 @@ export const TASK: Shape = {
       form(/^\w[\w.-]*\.ya?ml$/, 'a file of the same folder, such as "install.yml"'),
     ),
     block: tasks,
+    always: { ...tasks, about: "tasks that follow the block, also after a failure" },
     apply: record(
       { destiny: text("a destiny of service.yml", NAME), input: map("the input for the destiny") },
       "destiny",
@@ -176,7 +178,16 @@ export const TASK: Shape = {
       types: ["integer", "string"],
       about: "the number or percentage of hosts per batch",
       range: [1, 1_000_000],
-      form: form(/^(100|[1-9]\d?)%$/, 'a number, or "1%" to "100%"', "value_out_of_range"),
+      form: form(
+        /^(100|[1-9]\d?)%$|\$\{/,
+        'a number, "1%" to "100%", or an expression',
+        "value_out_of_range",
+      ),
+    },
+    delegate_to: {
+      types: ["string", "array"],
+      items: text("a host or a coven"),
+      about: "the hosts or covens that run the task for the current host",
     },
     run_once: flag("run only on the first host by SID"),
   }),
@@ -184,6 +195,7 @@ export const TASK: Shape = {
     parallel: "this key is not supported; tasks run in the order written",
     notify: 'give this task a "register", and name that under "onchanges" of a later one',
     rescue: 'give a task a "register", and name that under "onfail" of a later one',
+    debug: 'write "module: core.debug.print"',
     ignore_errors: 'write "failed_when: false"',
     become: "all tasks run as the user of the agent",
     with_items: 'write "loop: { items: [a, b] }"',
@@ -274,6 +286,7 @@ export const FILES = {
         ),
         modules: list("custom modules", record({ name: CUSTOM_MODULE, ref: REF }, "name", "ref")),
         plugins: PLUGINS,
+        fail_on_exit_code: failOnExitCode,
         lifecycle: record({
           auto_create: flag("creation runs a scenario"),
           auto_destroy: flag("removal runs a scenario"),
@@ -306,6 +319,7 @@ export const FILES = {
       description,
       input,
       output: map("the output fields", { ref: "field" }),
+      fail_on_exit_code: failOnExitCode,
       required_modules: list("custom modules", CUSTOM_MODULE),
       plugins: PLUGINS,
       vault_scope: vaultScope,

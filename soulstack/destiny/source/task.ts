@@ -31,6 +31,8 @@ export interface ModuleAction {
   readonly findSource: (name: string) => CopiedSource;
   readonly changedWhen: Expression | boolean | undefined;
   readonly failedWhen: Expression | boolean | undefined;
+  /** Whether a non-zero exit code fails the task, as the manifest asks. */
+  readonly failsOnExitCode: boolean;
   readonly until: Expression | undefined;
   readonly attempts: number;
   readonly delayMs: number;
@@ -42,7 +44,7 @@ export interface ModuleAction {
 /** The action of a task. An include is represented as a block. */
 export type Action =
   | ModuleAction
-  | { readonly kind: "block"; readonly tasks: readonly Task[] }
+  | { readonly kind: "block"; readonly tasks: readonly Task[]; readonly always?: readonly Task[] }
   | {
     readonly kind: "apply";
     readonly name: string;
@@ -80,7 +82,9 @@ export interface Task {
   readonly on: "keeper" | Cell | undefined;
   readonly where: Expression | undefined;
   /** The batch size: a number of hosts, or a percentage. */
-  readonly serial: string | undefined;
+  readonly serial: Cell | undefined;
+  /** The hosts or covens that run the task for the current host. */
+  readonly delegateTo: Cell | undefined;
   readonly runsOnce: boolean;
   /** The registers that the task's own expressions read. */
   readonly reads: readonly string[];
@@ -109,6 +113,8 @@ export interface TaskListContext {
   readonly includeFolders: readonly string[];
   readonly templateFolders: readonly string[];
   readonly customModules: CustomModules;
+  /** The `fail_on_exit_code` of the manifest. */
+  readonly failsOnExitCode: boolean;
   /** Only in a scenario: the declared destinies, or `undefined` where the sources are missing. */
   readonly destinies?: ReadonlyMap<string, Destiny | undefined>;
   /** Only in a destiny. */

@@ -20,7 +20,7 @@ export type TaskKind = (typeof TASK_KINDS)[number];
 
 const OF_MODULES = "params loop register id changed_when failed_when retry timeout no_log output"
   .split(" ");
-const OF_SCENARIOS = "apply assert where serial run_once".split(" ");
+const OF_SCENARIOS = "apply assert where serial run_once delegate_to".split(" ");
 
 /** The settings inherited from the enclosing blocks. */
 export interface InheritedSettings {
@@ -61,6 +61,8 @@ export function readKind(
         "unknown_key",
         `A destiny applies to one host and cannot use "${key}": move it into the scenario`,
       );
+    } else if (key === "always" && kind !== "block") {
+      refuse("unknown_key", '"always" needs a "block": put the task into one');
     } else if (key === "id" && kind !== "module") {
       refuse("id_unsupported_target", 'Only a task with "module" has an "id"');
     } else if (key === "id" && node.entries.has("register")) {
@@ -71,7 +73,9 @@ export function readKind(
     ) {
       refuse(
         "include_modifier_unsupported",
-        `An include takes only "name", "when" and "tags": put "${key}" on its tasks or on a block around it`,
+        `An include takes only "name", "when" and "tags": put "${key}" on its tasks${
+          OF_MODULES.includes(key) ? "" : " or on a block around it"
+        }`,
       );
     } else if (
       kind !== "module" && OF_MODULES.includes(key) && !(kind === "apply" && key === "register")
@@ -96,7 +100,8 @@ export function readInheritedSettings(
 ): InheritedSettings {
   const [serial, on, where] = ["serial", "on", "where"].map((key) => node.get(key));
   const once = node.get("run_once")?.value === true ? node.get("run_once") : undefined;
-  const chooser = serial ?? once ?? where ?? (on?.value === "keeper" ? undefined : on);
+  const chooser = serial ?? once ?? where ?? node.get("delegate_to") ??
+    (on?.value === "keeper" ? undefined : on);
   const around = {
     isSerial: outer.isSerial || serial !== undefined,
     runsOnce: outer.runsOnce || once !== undefined,
@@ -123,7 +128,7 @@ export function readInheritedSettings(
     refuse(
       chooser ?? on,
       "keeper_target_conflict",
-      'A task on the Keeper cannot select hosts: do not combine it with "where", "serial", "run_once" or covens',
+      'A task on the Keeper cannot select hosts: do not combine it with "where", "serial", "run_once", "delegate_to" or covens',
     );
   }
   return around;

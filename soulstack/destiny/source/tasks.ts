@@ -5,7 +5,7 @@
 import { join } from "node:path/posix";
 import type { Node } from "../document/node.ts";
 import { checkForm } from "../document/shape.ts";
-import { type Cells, readCell, readCells } from "../expression/cell.ts";
+import { type Cell, type Cells, readCell, readCells } from "../expression/cell.ts";
 import { type ExpressionContext, IMPURE, readExpression } from "../expression/expression.ts";
 import { type KnownNames, type Names, soulprintWith } from "../expression/names.ts";
 import type { Read } from "../expression/parse.ts";
@@ -86,7 +86,8 @@ function readTask(node: Node, kind: TaskKind, level: Level): Task {
     onfail: registers.readList(node.entries.get("onfail")),
     require: readRequire(node.get("require"), unit),
     tags: textsOf(node.get("tags")?.value ?? null),
-    serial: node.get("serial")?.written,
+    serial: readSerial(node.get("serial"), outside),
+    delegateTo: readOptional(node.get("delegate_to"), inside),
     runsOnce: node.get("run_once")?.value === true,
     register: node.get("register")?.text,
   };
@@ -135,6 +136,17 @@ function soulprintOfRun({ destinies }: TaskListContext): KnownNames {
   return destinies ? soulprintWith("hosts") : soulprintWith();
 }
 
+function readOptional(node: Node | undefined, setting: ExpressionContext): Cell | undefined {
+  return node && readCell(node, setting);
+}
+
+/** The batch size is the same for all hosts, and is checked before the run. */
+function readSerial(node: Node | undefined, setting: ExpressionContext): Cell | undefined {
+  const names = Object.entries(setting.names)
+    .filter(([name]) => ["input", "essence", "state", "compute"].includes(name));
+  return readOptional(node, { ...setting, names: Object.fromEntries(names), without: IMPURE });
+}
+
 function readRequire(node: Node | undefined, { registers }: TaskListContext): Task["require"] {
   if (node?.value === "all") return "all";
   return node?.items.length ? registers.readList(node) : [];
@@ -143,7 +155,8 @@ function readRequire(node: Node | undefined, { registers }: TaskListContext): Ta
 function hasUnloggedOutput({ action }: Task): boolean {
   if (action.kind === "module") return action.isUnlogged && action.output.size > 0;
   if (action.kind === "apply") return action.destiny?.tasks.some(hasUnloggedOutput) ?? false;
-  return action.kind === "block" && action.tasks.some(hasUnloggedOutput);
+  return action.kind === "block" &&
+    [...action.tasks, ...action.always ?? []].some(hasUnloggedOutput);
 }
 
 /** In a scenario, expressions that cover all hosts see each register as a map keyed by SID. */
@@ -250,7 +263,7 @@ function readAction(node: Node, kind: TaskKind, setting: ExpressionContext, leve
     case "module":
       return readModuleAction(node, setting, level.unit);
     case "block":
-      return { kind, tasks: readList(body, level) };
+      return { kind, tasks: readList(body, level), always: readList(node.get("always"), level) };
     case "include":
       return { kind: "block", tasks: readList(findIncluded(body, level), level) };
     case "apply":

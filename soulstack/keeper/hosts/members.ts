@@ -19,6 +19,8 @@ export interface Choice {
     | readonly { readonly sid: string; readonly role?: string | undefined }[]
     | undefined;
   readonly covens?: readonly string[] | undefined;
+  /** Chooses the hosts as the view `incarnation_hosts` will for each later run. */
+  readonly follow_covens?: boolean | undefined;
 }
 
 /**
@@ -27,11 +29,12 @@ export interface Choice {
  */
 export async function chooseMembers(
   sql: Queries,
-  { hosts = [], covens = [] }: Choice,
+  { hosts = [], covens = [], follow_covens = false }: Choice,
 ): Promise<MemberRow[]> {
   if (hosts.length === 0 && covens.length > 0) {
     hosts = await sql<{ sid: string }[]>`
-      select sid from souls where covens @> ${[...covens]} and status <> 'revoked'`;
+      select sid from souls where covens @> ${[...covens]} and status <> 'revoked'
+        and (${!follow_covens} or transport = 'ssh' or facts is not null)`;
   }
   const roles = new Map(hosts.map(({ sid, role = "" }) => [parseSid(sid) ?? sid, role]));
   const rows = await sql<(MemberRow & { status: string | null })[]>`
@@ -70,6 +73,6 @@ export async function listOffline(
 
 export async function listMembers(sql: Queries, incarnation: string): Promise<MemberRow[]> {
   const hosts = await sql<{ sid: string; role: string }[]>`
-    select sid, role from incarnation_members where incarnation = ${incarnation}`;
+    select sid, role from incarnation_hosts where incarnation = ${incarnation}`;
   return await chooseMembers(sql, { hosts });
 }

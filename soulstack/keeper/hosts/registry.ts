@@ -117,6 +117,7 @@ export async function deleteHost(fleet: Fleet, actor: Actor, sid: string): Promi
       );
     }
     await sql`delete from souls where sid = ${sid}`;
+    await sql`delete from pending_tasks where sid = ${sid}`;
     await writeAudit(sql, actor, "soul.deleted", { sid });
   });
   fleet.signals.send(CHANNELS.revoked, sid);

@@ -54,7 +54,7 @@ export async function createIncarnation(
   actor: Actor,
   request: NewIncarnation,
 ): Promise<string | undefined> {
-  const { name, service, covens = [], traits = {}, essence = {} } = request;
+  const { name, service, covens = [], traits = {}, essence = {}, follow_covens = false } = request;
   const pin = await fleet.catalogue.pinService(service);
   const definition = await fleet.catalogue.service(pin);
   const [scenario, hosts] = [
@@ -67,15 +67,16 @@ export async function createIncarnation(
     const { shown, sealed } = conceal(fleet.seal, `${name} spec`, spec, secrets);
     const made = await sql`
       insert into incarnations (name, service, ref, commit, state_schema_version, spec, sealed_spec,
-        status, covens, traits, created_scenario, last_run, created_by)
+        status, covens, traits, created_scenario, last_run, created_by, follows_covens)
       values (${name}, ${service}, ${pin.ref}, ${pin.commit}, ${definition.stateVersion},
         ${jsonb(sql, shown)}, ${sealed}, ${run ? "applying" : "ready"}, ${[...covens]},
-        ${jsonb(sql, traits)}, ${scenario ?? null}, ${run ?? null}, ${actor.aid})
+        ${jsonb(sql, traits)}, ${scenario ?? null}, ${run ?? null}, ${actor.aid}, ${follow_covens})
       on conflict do nothing`;
     if (made.count === 0) {
       throw problem("incarnation-already-exists", `The incarnation "${name}" already exists`);
     }
-    const roles = Object.fromEntries(hosts.map(({ sid, role }) => [sid, role]));
+    const named = follow_covens ? [] : hosts;
+    const roles = Object.fromEntries(named.map(({ sid, role }) => [sid, role]));
     await sql`
       insert into incarnation_members (incarnation, sid, role, bound_by)
       select ${name}, key, value, ${actor.aid} from jsonb_each_text(${jsonb(sql, roles)})`;

@@ -60,7 +60,7 @@ export async function checkDrift(
     );
   }
   const report = await readDriftReport(fleet.sql, run);
-  if (end.error !== null && report.summary.failed === 0) {
+  if (end.error !== null && report.hosts.every(({ error }) => error === null)) {
     throw problem("validation-failed", `Cannot check "${name}": ${end.error}`);
   }
   return report;

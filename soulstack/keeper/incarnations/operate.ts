@@ -145,7 +145,7 @@ export async function runScenario(
       dry_run,
       ...order.selection,
     }, run);
-  }, await optionsOf(fleet, incarnation, order, scenario));
+  }, { ...await optionsOf(fleet, incarnation, order, scenario), wasFree: !dry_run });
 }
 
 /**

@@ -14,7 +14,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { nextTick } from "../../../base/tick.ts";
 import { ApplyRequestSchema, TaskEventSchema } from "../../../proto/gen/soul/keeper_pb.ts";
-import { formatFinding } from "../../destiny/finding.ts";
+import { formatFault } from "../../destiny/finding.ts";
 import { resumeWithinMs } from "../../destiny/modules/restart_states.ts";
 import type { HostRequest } from "../../destiny/plan/host_progress.ts";
 import type { RunSpec } from "../../destiny/plan/plan.ts";
@@ -53,6 +53,9 @@ export type RunOutcome = Extract<RunAction, { kind: "commit" | "lock" }> & {
 /** Limits one write, so that statements stay small and hosts start before all are rendered. */
 const BATCH = { rows: 500, length: 8 << 20 };
 const SLICE_MS = 15;
+
+/** Begins the stored reason of a request that never reached its host. */
+const UNSENT = "unsent:";
 
 export class Driver {
   readonly #options: DriverOptions;
@@ -124,7 +127,7 @@ export class Driver {
       const run = this.#run ??= await this.#begin();
       const move = await this.#advance(run, heard);
       if (!this.#secrets.isLacking) {
-        await this.#write();
+        await this.#write(true);
         return move.kind === "wait" ? undefined : { ...move, secrets: run.plan.secrets };
       }
       [this.#run, heard] = [undefined, []];
@@ -144,7 +147,11 @@ export class Driver {
       const passage = this.#out.get(sid)?.passage;
       if (passage === undefined) return [];
       const key = { run: lease.run, sid, passage };
-      return { ...key, place: END, sealed_body: seal.close(nameOf(key), reason) };
+      return {
+        ...key,
+        place: END,
+        sealed_body: seal.close(nameOf(key), (outcome === "unsent" ? UNSENT : "") + reason),
+      };
     });
     if (ends.length > 0) await ledger.answer(ends, outcome, lease);
   }
@@ -189,7 +196,7 @@ export class Driver {
       }
       const isFull = this.#requests.length + this.#results.length >= BATCH.rows ||
         this.#length >= BATCH.length;
-      if (isFull && !this.#secrets.isLacking) await this.#write();
+      if (isFull && !this.#secrets.isLacking) await this.#write(false);
       else if (performance.now() - sinceMs > SLICE_MS) await nextTick();
       else continue;
       sinceMs = performance.now();
@@ -248,15 +255,19 @@ export class Driver {
     if (end === undefined) return;
     this.#out.delete(sid);
     if (out.writesSecrets) this.#secrets.beginEra();
-    run.finish(sid, out.passage, seal.open(name, end).toString() || undefined);
+    const loss = seal.open(name, end).toString();
+    const wasSent = !loss.startsWith(UNSENT);
+    run.finish(sid, out.passage, loss.slice(wasSent ? 0 : UNSENT.length) || undefined, wasSent);
   }
 
-  async #write(): Promise<void> {
+  async #write(isCaughtUp: boolean): Promise<void> {
     const { ledger, lease, onPlanned } = this.#options;
     const [requests, results] = [this.#requests.splice(0), this.#results.splice(0)];
     this.#length = 0;
-    if (requests.length + results.length === 0) return;
-    await ledger.plan(lease, requests, results);
+    // In the middle of a replay, the pending tasks are older than the stored ones.
+    const pending = (isCaughtUp || requests.length > 0) && this.#run?.takePending() || new Map();
+    if (requests.length + results.length + pending.size === 0) return;
+    await ledger.plan(lease, requests, results, pending);
     for (const request of requests) this.#digests.set(nameOf(request), request.digest);
     if (requests.length > 0) onPlanned(Math.min(...requests.map((each) => each.delay_ms)));
   }
@@ -274,6 +285,6 @@ function resultOf(
     no_log: report.isUnlogged ?? false,
     place: `${place.file}:${place.line}:${place.column}`,
     error_code: faults[0]?.code ?? null,
-    error: faults.map(formatFinding).join("\n") || null,
+    error: faults.map(formatFault).join("\n") || null,
   };
 }

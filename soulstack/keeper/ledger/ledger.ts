@@ -11,6 +11,7 @@
  */
 
 import type { Status } from "../../destiny/plan/results.ts";
+import type { PendingTasks } from "../../destiny/plan/triggers.ts";
 
 /** The exclusive permission to execute a run. */
 export interface Lease {
@@ -89,11 +90,12 @@ export interface Ledger {
   /** Returns the replies that have not been read under this lease. */
   hear(lease: Lease): Promise<readonly Answer[]>;
   pinSecrets(lease: Lease, sealed: string): Promise<void>;
-  /** Stores new requests and task results. Existing rows are left unchanged. */
+  /** Stores the requests and task results that are new, and replaces the pending tasks. */
   plan(
     lease: Lease,
     requests: readonly NewRequest[],
     results: readonly TaskResult[],
+    pending: PendingTasks,
   ): Promise<void>;
   /** Lists the requests that are due and, with `withDispatched`, those that are still in flight. */
   listOpen(withDispatched: boolean): Promise<readonly OpenRequest[]>;

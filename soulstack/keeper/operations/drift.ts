@@ -7,6 +7,7 @@ import { checkDrift, startDriftCheck } from "../incarnations/drift.ts";
 import { writeAudit } from "../store/audit.ts";
 import { MAYBE_TEXT, NAME, TEXT, TIME, VALUES } from "./fields.ts";
 import { requireIncarnation } from "./incarnations.ts";
+import { LEFT_OUT, listLeftOut } from "./members.ts";
 import { operation } from "./operation.ts";
 import { TASK } from "./runs.ts";
 
@@ -48,6 +49,7 @@ export const CHECK_DRIFT = operation({
     scenario_ref: TEXT,
     apply_id: TEXT,
     checked_at: TIME,
+    left_out_hosts: LEFT_OUT,
     hosts: z.array(
       z.object({ sid: TEXT, status: DRIFT, error: MAYBE_TEXT, tasks: z.array(DRIFT_TASK) }),
     ),
@@ -64,6 +66,7 @@ export const CHECK_DRIFT = operation({
       ...report,
       incarnation: name,
       scenario_ref: "converge",
+      left_out_hosts: await listLeftOut(call, name),
       summary: { ...report.summary, ...Object.fromEntries(counts) },
       hosts: report.hosts.map((host) => ({
         ...host,

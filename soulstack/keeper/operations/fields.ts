@@ -9,6 +9,7 @@
 import * as z from "zod";
 import { COVEN as COVEN_FORM } from "../../destiny/source/shapes.ts";
 import type { Json } from "../../destiny/value.ts";
+import { MAX_TRAIT_LENGTH } from "../../hosts/host_settings.ts";
 import { AID as AID_FORM } from "../access/first_operator.ts";
 import { mask } from "../mask.ts";
 
@@ -36,7 +37,17 @@ export const APPLY_ID = z.string().toUpperCase().regex(
 export const REASON = z.string().trim().min(1).max(500);
 export const TRAITS = z.record(
   z.string().regex(/^[\w.-]{1,63}$/),
-  z.union([z.string().max(255), z.number(), z.boolean()]),
+  z.union([
+    z.string(),
+    z.number(),
+    z.boolean(),
+    z.array(z.unknown() as z.ZodType<Json>),
+    z.record(z.string(), z.unknown() as z.ZodType<Json>),
+  ])
+    .refine(
+      (value) => JSON.stringify(value).length <= MAX_TRAIT_LENGTH,
+      `must have at most ${MAX_TRAIT_LENGTH} characters as JSON`,
+    ),
 );
 /** A map of arbitrary values. They need no validation, because requests are parsed from JSON. */
 export const VALUES = z.record(z.string(), z.unknown() as z.ZodType<Json>);

@@ -36,9 +36,7 @@ export async function prepareSelection(
     const [unknown] = await sql`select unnest(${sids ?? []}::text[]) as sid
       except select sid from souls s where ${call.grant.coversHost()} limit 1`;
     if (unknown) found([], "host", unknown.sid);
-    const members = sql`select sid from incarnation_members where incarnation = ${
-      incarnation ?? ""
-    }`;
+    const members = sql`select sid from incarnation_hosts where incarnation = ${incarnation ?? ""}`;
     return await sql<Selected[]>`select sid, covens, traits from souls s
       where ${call.grant.coversHost()} and ${hasStatus} and covens @> ${coven ? [coven] : []}
       and (${!sids} or sid = any(${sids ?? []})) and (${!incarnation} or sid in (${members}))

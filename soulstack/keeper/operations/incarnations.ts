@@ -1,11 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * API operations for incarnations (service instances). Adding a host to an incarnation allows
- * running code on it, so the host must also be in the operator's scope.
- *
- * @module
- */
+/** API operations for incarnations (service instances). @module */
 
 import * as z from "zod";
 import { Secrets } from "../../destiny/secrets.ts";
@@ -19,15 +14,12 @@ import {
   unlock,
 } from "../incarnations/operate.ts";
 import { upgradeIncarnation } from "../incarnations/upgrade.ts";
-import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";
 import {
   ANY_STATUS,
   CONVERGE,
   DRIFT_RESULTS,
-  FREE,
   getIncarnation,
-  LOCKED,
   maskedCopy,
 } from "../store/incarnations.ts";
 import {
@@ -39,13 +31,22 @@ import {
   REASON,
   REF,
   SELECTION,
-  SID,
   TEXT,
   TEXTS,
   TIME,
   TRAITS,
   VALUES,
 } from "./fields.ts";
+import {
+  changeMembers,
+  checkFollowing,
+  describeMembers,
+  HOSTS,
+  LEFT_OUT,
+  listLeftOut,
+  MEMBERS,
+  MODE,
+} from "./members.ts";
 import { type Call, found, operation } from "./operation.ts";
 import {
   contains,
@@ -81,6 +82,7 @@ export const INCARNATION = z.object({
   ),
   last_run: MAYBE_TEXT,
   covens: TEXTS,
+  follows_covens: z.boolean(),
   traits: VALUES,
   spec: MASKED,
   state: MASKED,
@@ -89,12 +91,6 @@ export const INCARNATION = z.object({
   created_at: TIME,
   updated_at: TIME,
 });
-const MEMBERS = z.array(z.object({ sid: TEXT, role: TEXT }));
-const HOSTS = z.array(z.strictObject({ sid: SID, role: TEXT.max(63).optional() })).max(10_000)
-  .refine(
-    (hosts) => new Set(hosts.map(({ sid }) => sid)).size === hosts.length,
-    "must name each host once",
-  );
 const RUN_STARTED = z.object({
   incarnation: TEXT,
   apply_id: TEXT.optional().describe("Absent if no run was started."),
@@ -114,10 +110,6 @@ export async function requireIncarnation(call: Call, name: string) {
   return found(await call.sql`${selectIncarnations(call)} and name = ${name}`, "incarnation", name);
 }
 
-function selectMembers({ sql }: Call, name: string) {
-  return sql`select sid, role from incarnation_members where incarnation = ${name} order by sid`;
-}
-
 export const INCARNATION_OPERATIONS = [
   operation({
     route: "POST /incarnations",
@@ -132,15 +124,22 @@ export const INCARNATION_OPERATIONS = [
       covens: COVENS.default([]),
       traits: TRAITS.default({}),
       hosts: HOSTS.optional().describe("By default the hosts that currently have all the covens."),
+      follow_covens: z.boolean().optional().describe(
+        "Each run uses the hosts that have the covens then.",
+      ),
     },
     status: 202,
     reply: RUN_STARTED,
-    async run({ sql, grant, fleet, actor }, request) {
+    async run(call, request) {
+      const { sql, grant, fleet, actor } = call;
       const { name: incarnation, service, covens } = request;
       await grant.require(
         { incarnation, service, covens, traits: json(sql, request.traits) },
         `incarnation "${incarnation}" with this service, these covens and traits`,
       );
+      if (request.follow_covens) {
+        await checkFollowing(call, { incarnation, service, covens }, request.hosts);
+      }
       const hosts = request.hosts?.length ? request.hosts : await chooseMembers(sql, request);
       await grant.requireHosts(hosts.map(({ sid }) => sid), { incarnation, service });
       return {
@@ -184,10 +183,10 @@ export const INCARNATION_OPERATIONS = [
     right: "incarnation.get",
     summary: "Show an incarnation (service instance) with its state and hosts",
     input: { name: NAME },
-    reply: INCARNATION.extend({ hosts: MEMBERS }),
+    reply: INCARNATION.extend(MEMBERS),
     run: async (call, { name }) => ({
       ...await requireIncarnation(call, name),
-      hosts: await selectMembers(call, name),
+      ...await describeMembers(call, name),
     }),
   }),
   operation({
@@ -233,12 +232,13 @@ export const INCARNATION_OPERATIONS = [
     },
     alsoIn: { name: "body", scenario: "body" },
     status: 202,
-    reply: RUN_STARTED.extend({ scenario: TEXT }),
+    reply: RUN_STARTED.extend({ scenario: TEXT, left_out_hosts: LEFT_OUT }),
     async run(call, { name, scenario, ...options }) {
       await requireIncarnation(call, name);
       return {
         incarnation: name,
         scenario,
+        left_out_hosts: await listLeftOut(call, name),
         apply_id: await runScenario(call.fleet, call.actor, name, scenario, options),
       };
     },
@@ -296,33 +296,12 @@ export const INCARNATION_OPERATIONS = [
     route: "PATCH /incarnations/{name}/hosts",
     right: "incarnation.update-hosts",
     summary: "Change the hosts of an incarnation (service instance), without starting a run",
-    input: { name: NAME, mode: z.enum(["replace", "append", "remove"]), hosts: HOSTS },
-    reply: INCARNATION.extend({ hosts: MEMBERS }),
+    input: { name: NAME, mode: MODE, hosts: HOSTS.optional() },
+    reply: INCARNATION.extend(MEMBERS),
     async run(call, { name, mode, hosts }) {
-      const { service } = await requireIncarnation(call, name);
-      const sids = hosts.map(({ sid }) => sid);
-      if (mode !== "remove") await call.grant.requireHosts(sids, { incarnation: name, service });
-      await call.sql.begin(async (sql) => {
-        await getIncarnation(sql, call.fleet.seal, name, [...FREE, ...LOCKED]);
-        const taken = await sql`delete from incarnation_members where incarnation = ${name}
-          and (${mode === "replace"} or sid = any(${sids})) returning sid, role`;
-        const roles = new Map(taken.map(({ sid, role }) => [sid, role]));
-        if (mode === "remove") sids.forEach((sid) => found([roles.get(sid)], "member", sid));
-        else {
-          await chooseMembers(sql, { hosts });
-          const rows = hosts.map(({ sid, role }) => ({ sid, role: role ?? roles.get(sid) ?? "" }));
-          await sql`insert into incarnation_members (incarnation, sid, role, bound_by)
-            select ${name}, sid, role, ${call.caller.aid}
-            from jsonb_to_recordset(${json(sql, rows)}) as given(sid text, role text)`;
-        }
-        await sql`update incarnations set updated_at = now() where name = ${name}`;
-        await writeAudit(sql, call.actor, "incarnation.hosts_updated", {
-          incarnation: name,
-          mode,
-          hosts,
-        });
-      });
-      return { ...await requireIncarnation(call, name), hosts: await selectMembers(call, name) };
+      const { service, covens } = await requireIncarnation(call, name);
+      await changeMembers(call, { incarnation: name, service, covens }, mode, hosts);
+      return { ...await requireIncarnation(call, name), ...await describeMembers(call, name) };
     },
   }),
   operation({

@@ -184,7 +184,7 @@ export const SOUL_OPERATIONS = [
         paging,
         sql`${selectSouls(call, with_facts)} and covens @> ${coven} and ${hasStatus}
           and ${contains(sql, ["sid", "note"], q)} and (${!incarnation} or sid in
-            (select sid from incarnation_members where incarnation = ${incarnation}))
+            (select sid from incarnation_hosts where incarnation = ${incarnation}))
           and ${filters(sql, { transport })} and sid > ${cursor} order by sid`,
       );
       const hasMore = page.offset + page.items.length < page.total;

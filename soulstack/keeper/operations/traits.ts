@@ -2,6 +2,7 @@
 
 /** API operations that change the traits (key-value attributes) of hosts and incarnations. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
@@ -37,7 +38,7 @@ function applyChange(before: Traits, { mode, traits, keys = [] }: Change) {
   const kept = Object.entries(before).filter(([key]) => mode !== "replace" && !keys.includes(key));
   const after: Traits = { ...Object.fromEntries(kept), ...traits };
   const touched = Object.keys({ ...before, ...after }).filter((key) =>
-    JSON.stringify(before[key]) !== JSON.stringify(after[key])
+    !isDeepStrictEqual(before[key], after[key])
   );
   return { after, touched };
 }

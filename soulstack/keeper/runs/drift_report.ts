@@ -36,10 +36,10 @@ export async function readDriftReport(sql: Queries, run: string): Promise<DriftR
   const hosts = [...new Set([...errors.keys(), ...bySid.keys()])].map((sid) => {
     const [tasks, error] = [bySid.get(sid) ?? [], errors.get(sid) ?? null];
     const has = (status: string) => tasks.some((task) => task.status === status);
-    const status: Drift = error !== null
-      ? "failed"
-      : has("changed")
+    const status: Drift = has("changed")
       ? "drifted"
+      : error !== null
+      ? "failed"
       : tasks.length > 0
       ? "unsupported"
       : "clean";

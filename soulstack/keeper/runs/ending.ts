@@ -110,6 +110,25 @@ async function recordConvergence(sql: Queries, seal: Seal, row: RunRow, secrets:
     where name = ${incarnation}`;
 }
 
+async function canStayUnlocked(sql: Queries, { apply_id, options }: RunRow): Promise<boolean> {
+  return options.wasFree === true &&
+    (await sql`select from run_requests where run = ${apply_id} limit 1`).count === 0;
+}
+
+async function lockIncarnation(
+  sql: Queries,
+  { apply_id, incarnation, scenario, kind }: RunRow,
+  reason: string,
+  failed: readonly RunHost[],
+): Promise<void> {
+  const failed_hosts = failed.slice(0, MAX_NAMED_HOSTS).map(({ sid }) => sid);
+  const details = { apply_id, scenario, reason, failed_hosts };
+  await sql`
+    update incarnations set status = ${kind === "destroy" ? "destroy_failed" : "error_locked"},
+      status_details = ${jsonb(sql, details)}, updated_at = now()
+    where name = ${incarnation} and last_run = ${apply_id}`;
+}
+
 /** Ends a run and returns the `result` label for its metrics. */
 export function endRun(
   database: Database,
@@ -122,6 +141,7 @@ export function endRun(
     const [now] = await sql`select cancel_requested from runs where apply_id = ${run}`;
     const failure = now?.cancel_requested ? "cancelled" : "failed";
     const result = kind === "errand" ? await readErrandResult(sql, seal, row) : undefined;
+    const isUntouched = ending.kind === "fault" && await canStayUnlocked(sql, row);
     const hosts = await closeRunHosts(sql, run, failure);
     const failed = hosts.filter(({ status }) => !UNHARMED.includes(status));
     const cause = await reasonOf(sql, run, ending, failed);
@@ -130,23 +150,15 @@ export function endRun(
       hosts.some(({ status }) => status === "success");
     const status = reason === null ? "success" : isPartial ? "partial_failed" : failure;
     const holds = incarnation !== null && !row.is_dry;
+    const locks = holds && reason !== null && !isUntouched;
     await sql`
       update runs set status = ${status}, error = ${reason && storableText(reason)}, waiting = null,
         finished_at = now(), sealed_secrets = null, result = ${result ? jsonb(sql, result) : null},
-        sealed_order = case when ${holds && reason !== null} then sealed_order end
+        sealed_order = case when ${locks} then sealed_order end
       where apply_id = ${run}`;
-    if (holds && reason !== null) {
-      const details = {
-        apply_id: run,
-        scenario,
-        reason,
-        failed_hosts: failed.slice(0, MAX_NAMED_HOSTS).map(({ sid }) => sid),
-      };
-      await sql`
-        update incarnations set status = ${kind === "destroy" ? "destroy_failed" : "error_locked"},
-          status_details = ${jsonb(sql, details)}, updated_at = now()
-        where name = ${incarnation} and last_run = ${run}`;
-    } else if (kind === "destroy") {
+    if (locks) await lockIncarnation(sql, row, reason, failed);
+    else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
+    else if (kind === "destroy") {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
     } else if (ending.kind === "commit" && ending.state !== undefined) {
       await recordConvergence(sql, seal, row, ending.secrets);
@@ -169,6 +181,6 @@ export function endRun(
       hosts: hosts.length,
       failed_hosts: failed.length,
     }, run);
-    return reason === null ? "ok" : holds ? "locked" : "failed";
+    return reason === null ? "ok" : locks ? "locked" : "failed";
   });
 }

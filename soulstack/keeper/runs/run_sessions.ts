@@ -31,18 +31,22 @@ export class RunSessions {
   readonly #opened = new Map<string, Opened>();
   readonly #failures = new Map<string, string>();
   readonly #awaySince = new Map<string, number>();
-  #targets = new Map<string, SshTarget>();
+  readonly #targets = new Map<string, SshTarget>();
   #owner: Pick<RunRow, "incarnation" | "started_by"> = { incarnation: null, started_by: null };
 
   constructor(fleet: Fleet, leaseOf: () => Lease, signal: AbortSignal) {
     [this.#fleet, this.#leaseOf, this.#signal] = [fleet, leaseOf, signal];
   }
 
-  async load(owner = this.#owner): Promise<void> {
+  /** `hosts` includes those that the run leaves out, because a task may be delegated to them. */
+  async load(hosts: readonly MemberRow[], owner = this.#owner): Promise<void> {
     const rows = await this.#fleet.sql`
       select sid, ssh_target from run_hosts
       where run = ${this.#leaseOf().run} and ssh_target is not null`;
-    [this.#owner, this.#targets] = [owner, new Map(rows.map((row) => [row.sid, row.ssh_target]))];
+    this.#owner = owner;
+    for (const { sid, ssh_target } of [...hosts, ...rows]) {
+      if (ssh_target) this.#targets.set(sid, ssh_target);
+    }
   }
 
   routeOf(sid: string): string {
@@ -185,7 +189,7 @@ export class RunSessions {
       write: (work) => underLease(fleet.sql, this.#leaseOf(), work),
       adopt: async (hosts) => {
         await underLease(fleet.sql, this.#leaseOf(), (sql) => addRunHosts(sql, run, hosts));
-        await this.load();
+        await this.load([]);
         return (await this.greet(hosts, () => Promise.resolve(false))).hosts;
       },
     });

@@ -21,6 +21,7 @@ import type { MemberRow, Selection } from "../store/runs.ts";
 import { problem } from "../problem.ts";
 import type { Catalogue, Pin } from "../sources/catalogue.ts";
 import type { Incarnation } from "../store/incarnations.ts";
+import type { PendingRow } from "../store/pending_tasks.ts";
 import { batchesOf } from "./batches.ts";
 
 export interface StoredRunSpec {
@@ -36,6 +37,8 @@ export interface StoredRunSpec {
   readonly omitted?: readonly string[];
   /** Those of `omitted` whose agent was offline at the start. */
   readonly offline?: readonly string[];
+  /** What earlier runs left pending. Absent in a run that 0.3.0 or earlier has stored. */
+  readonly pending?: readonly PendingRow[];
   readonly input: JsonObject;
   readonly hosts: MemberRow[];
   readonly isDry: boolean;
@@ -61,8 +64,11 @@ export function getScenario(
 
 export async function loadRunSpec(
   catalogue: Pick<Catalogue, "service" | "destiny">,
-  { pin, operation, errand, selection, omitted = [], input, hosts, isDry, nowMs }: StoredRunSpec,
+  order: StoredRunSpec,
 ): Promise<LoadedRunSpec> {
+  const { pin, operation, errand, selection, omitted = [], input, hosts, isDry, nowMs } = order;
+  const pending = new Map([...Map.groupBy(order.pending ?? [], ({ sid }) => sid)]
+    .map(([sid, rows]) => [sid, rows.flatMap(({ tasks }) => tasks)]));
   const valueOf = (json: JsonObject) => mapOf(fromJson(json));
   const tags = parseTags(selection?.tags, selection?.skip_tags);
   const batches = batchesOf(selection ?? {}, hosts.length - omitted.length, !operation);
@@ -88,6 +94,8 @@ export async function loadRunSpec(
         omitted,
         tags,
         batches,
+        pending,
+        isUnordered: order.pending === undefined,
         input: valueOf(errand ? { params: errand.params } : input),
         hosts: membersOf(fromJson(hosts)),
         areHostsApart: isDry || operation === undefined || (batches?.maxFailures ?? 0) > 0,

@@ -11,6 +11,7 @@ import type { Fleet } from "../fleet.ts";
 import { applyLimit } from "../hosts/limit.ts";
 import { listOffline } from "../hosts/members.ts";
 import { problem } from "../problem.ts";
+import type { Queries } from "../store/database.ts";
 import type { Selection } from "../store/runs.ts";
 import type { StoredRunSpec } from "./run_spec.ts";
 
@@ -35,14 +36,25 @@ export async function narrowRun(
   const omitted = order.hosts.map(({ sid }) => sid).filter((sid) =>
     offline.has(sid) || limit?.has(sid) === false
   );
-  // These hosts are not contacted, so the run uses the facts that they reported last.
-  const rows = await fleet.sql`select sid, facts from souls where sid = any(${omitted})`;
+  return {
+    ...await leaveOut(fleet.sql, order, omitted),
+    selection: { limit_hosts, tags, skip_tags, skip_offline, batch, max_failures },
+    offline: [...offline],
+  };
+}
+
+/** Gives some hosts no tasks, for whatever reason. The run uses the facts that they reported last. */
+export async function leaveOut(
+  sql: Queries,
+  order: StoredRunSpec,
+  sids: readonly string[],
+): Promise<StoredRunSpec> {
+  if (sids.length === 0) return order;
+  const rows = await sql`select sid, facts from souls where sid = any(${[...sids]})`;
   const known = new Map(rows.map(({ sid, facts }) => [sid, facts ?? {}]));
   return {
     ...order,
-    selection: { limit_hosts, tags, skip_tags, skip_offline, batch, max_failures },
-    omitted,
-    offline: [...offline],
+    omitted: [...order.omitted ?? [], ...sids],
     hosts: order.hosts.map((host) => ({ ...host, facts: known.get(host.sid) ?? host.facts })),
   };
 }

@@ -16,6 +16,7 @@ import type { Fleet } from "../fleet.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { maskedCopy } from "../store/incarnations.ts";
+import { readPendingTasks } from "../store/pending_tasks.ts";
 import { jsonb } from "../store/records.ts";
 import { addRunHosts, failRunHosts, type RunOptions, type RunRow } from "../store/runs.ts";
 import { fetchSecret } from "../run_secrets.ts";
@@ -85,12 +86,14 @@ export async function startRun(
   const { secrets, pinned } = await validateStoredRunSpec(
     fleet,
     actor,
-    order,
+    { ...order, pending: [] },
     hosts.some(({ facts }) => facts === null),
   );
   const [run, { seal }] = [newUlid(), fleet];
   await fleet.sql.begin(async (sql) => {
     await alongside(sql, run, secrets);
+    const pending = errand ? [] : await readPendingTasks(sql, pin.name, operation?.name ?? null);
+    const inheritsFrom = [...new Set(pending.map(({ run }) => run))];
     await sql`
       insert into runs (apply_id, kind, incarnation, service, scenario, ref, commit, is_dry, input,
         sealed_order, sealed_secrets, started_by, waiting, options)
@@ -98,10 +101,10 @@ export async function startRun(
       operation?.scenario ?? errand?.module ?? ""
     },
         ${pin.ref}, ${pin.commit}, ${isDry}, ${jsonb(sql, maskedCopy(input, secrets))},
-        ${seal.closeJson(`${run} order`, order)}, ${
+        ${seal.closeJson(`${run} order`, { ...order, pending })}, ${
       seal.closeJson(`${run} secrets`, pinned.values)
     },
-        ${actor.aid}, 'starting', ${jsonb(sql, { ...options, selection })})`;
+        ${actor.aid}, 'starting', ${jsonb(sql, { ...options, selection, inheritsFrom })})`;
     await addRunHosts(sql, run, hosts.filter(({ sid }) => !omitted.has(sid)));
     if (order.offline?.length) {
       const reasons = new Map(order.offline.map((sid) => [sid, "The agent is offline"]));

@@ -24,6 +24,7 @@ import { type Ending, endRun } from "./ending.ts";
 import type { Lease } from "../ledger/ledger.ts";
 import { loadRunSpec, type StoredRunSpec } from "./run_spec.ts";
 import { RunSessions } from "./run_sessions.ts";
+import { leaveOut } from "./selection.ts";
 
 export class RunSupervisor {
   readonly bell = new Notifier();
@@ -114,10 +115,9 @@ export class RunSupervisor {
   async #drive(row: RunRow): Promise<Ending> {
     const [fleet, lease, links] = [this.#fleet, this.#lease, this.#links];
     const { sql, seal, signals, config: { timings } } = fleet;
-    await links.load(row);
-    const order = await this.#greet(
-      seal.openJson<StoredRunSpec>(`${lease.run} order`, row.sealed_order),
-    );
+    const stored = seal.openJson<StoredRunSpec>(`${lease.run} order`, row.sealed_order);
+    await links.load(stored.hosts, row);
+    const order = await this.#greet(stored);
     const driver = await Driver.resume({
       lease,
       seal,
@@ -173,12 +173,9 @@ export class RunSupervisor {
     });
     this.#signal.throwIfAborted();
     if (awaitsItself) absent.clear();
-    const omitted = [...order.omitted ?? [], ...absent.keys()];
-    const hasHosts = omitted.length < hosts.length;
+    const greeted = await leaveOut(database, { ...order, hosts }, [...absent.keys()]);
+    const hasHosts = (greeted.omitted?.length ?? 0) < hosts.length;
     const skips = hasHosts && order.selection?.skip_offline === true;
-    const greeted = skips
-      ? { ...order, hosts, omitted }
-      : { ...order, hosts: hosts.filter(({ sid }) => !absent.has(sid)) };
     const goesOn = absent.size === 0 || skips ||
       hasHosts && (order.isDry || order.operation === undefined);
     await underLease(database, lease, async (sql) => {

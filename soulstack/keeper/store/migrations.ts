@@ -17,6 +17,7 @@ import cloud from "./007_cloud.sql" with { type: "text" };
 import taskOutput from "./008_task_output.sql" with { type: "text" };
 import drift from "./009_drift.sql" with { type: "text" };
 import resumableRequests from "./010_resumable_requests.sql" with { type: "text" };
+import pendingTasks from "./011_pending_tasks.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -31,6 +32,7 @@ export const MIGRATIONS: readonly string[] = [
   taskOutput,
   drift,
   resumableRequests,
+  pendingTasks,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

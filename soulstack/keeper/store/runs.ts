@@ -49,6 +49,10 @@ export interface RunOptions {
   readonly converges?: boolean;
   /** Whether later drift checks use the input of a complete run. */
   readonly keepsInput?: boolean;
+  /** Whether the incarnation was unlocked, and so stays unlocked if the run reaches no host. */
+  readonly wasFree?: boolean;
+  /** The runs whose pending tasks this run has taken over. */
+  readonly inheritsFrom?: readonly string[];
   /** Of a drift check: who asked for it, and the incarnation's last run at that time. */
   readonly drift?: { readonly source: Actor["source"]; readonly lastRun: string | null };
 }

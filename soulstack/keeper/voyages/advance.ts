@@ -55,12 +55,14 @@ async function collectResults(sql: Queries, { voyage_id, recipe }: Voyage): Prom
         when result ->> 'drifted' <> '0' then 'drifted'
         when r.status = 'success' and result ->> 'unsupported' = '0' then 'clean'
         else 'unchecked' end,
-      message = case when r.error is not null then r.error
+      message = nullif(concat_ws('. ', case when r.error is not null then r.error
         when r.is_partial then 'The run left out hosts or tasks, so the state was not changed'
         when r.kind = 'drift' and result ->> 'drifted' <> '0'
           then 'Hosts that have drifted: ' || (result ->> 'drifted')
         when r.kind = 'drift' and result ->> 'unsupported' <> '0'
-          then 'Hosts with tasks that cannot be checked: ' || (result ->> 'unsupported') end
+          then 'Hosts with tasks that cannot be checked: ' || (result ->> 'unsupported') end, (
+          select 'Hosts of its covens that are left out: ' || nullif(count(*), 0)
+          from left_out_hosts where incarnation = r.incarnation)), '')
     from runs r
     where voyage = ${voyage_id} and t.status = 'running' and apply_id = t.run
       and r.status <> 'applying'`;

@@ -22,7 +22,10 @@ const GET = [
 export function aptQueries(
   host: Host,
   cache: readonly string[],
-): Pick<PackageTool, "listOffered" | "listProviders" | "listAdded" | "listRemoved"> {
+): Pick<
+  PackageTool,
+  "listOffered" | "listProviders" | "listAdded" | "listKeptBack" | "listRemoved"
+> {
   return {
     async listOffered(name) {
       const policy = await runChecked(host, [...cache, "policy", "--", name]);
@@ -35,6 +38,10 @@ export function aptQueries(
       return [...new Set(stdout.split(/^Reverse Provides:.*|^Package: /m)[2]?.match(/^\S+/gm))];
     },
     listAdded: (output) => output.match(/(?<=^Inst )[^\s:]+/gm) ?? [],
+    listKeptBack: (output) =>
+      /^The following packages have been kept back:?\n((?: .*\n)+)/m.exec(output)?.[1]?.match(
+        /\S+/g,
+      ) ?? [],
     listRemoved: (output) => output.match(/(?<=^Remv |^Removing )\S+(?= [[(])/gm) ?? [],
   };
 }
@@ -79,6 +86,15 @@ async function onlyReplaces(
   );
 }
 
+async function findUnfinished(host: Host): Promise<{ names: string[]; command: string[] }> {
+  const format = "${db:Status-Status} ${binary:Package}\\n";
+  const all = await runChecked(host, ["dpkg-query", "-W", "-f", format]);
+  return {
+    names: all.match(/(?<=^(?:half-\w+|unpacked|triggers-\w+) )\S+/gm) ?? [],
+    command: [...GET, "--no-remove", "--fix-broken", "install"],
+  };
+}
+
 export function apt(host: Host): PackageTool {
   const options = { env: { ...networkEnvironment(), DEBIAN_FRONTEND: "noninteractive" } };
   return {
@@ -89,6 +105,7 @@ export function apt(host: Host): PackageTool {
       stderr.includes("dpkg was interrupted")
         ? ["dpkg", "--force-confold", "--configure", "--pending"]
         : undefined,
+    findUnfinished: () => findUnfinished(host),
     holds: {
       async list() {
         const selections = await runChecked(host, [

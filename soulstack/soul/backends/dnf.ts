@@ -87,6 +87,7 @@ export function dnf(host: Host): PackageTool {
       return exit.stdout.includes("Transaction Summary") ? { ...exit, code: 0 } : exit;
     },
     listAdded: (output) => namesIn(output, /^(?:Upgrading|Updating|Installing).*:\n(?: .*\n)+/gm),
+    listKeptBack: (output) => namesIn(output, /^Skipping packages.*:\n(?:\(.*\n)?(?: .*\n)+/gm),
     listRemoved: (output) => namesIn(output, /^Removing.*:\n(?: .*\n)+/gm),
   };
 }

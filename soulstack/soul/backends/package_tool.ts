@@ -29,6 +29,10 @@ export interface PackageTool {
   readonly refresh: readonly string[];
   /** Returns the command that completes an interrupted transaction, if that is why one failed. */
   readonly repairFor?: (failed: Exit) => readonly string[] | undefined;
+  /** Returns the packages that a failure left half installed, and the command that finishes them. */
+  readonly findUnfinished?: () => Promise<{ names: string[]; command: readonly string[] }>;
+  /** Lists the packages that `upgrade` leaves out, from its simulated output. */
+  readonly listKeptBack?: (output: string) => string[];
   /** The holds, or the reason why this host has none. */
   readonly holds: Holds | string;
   /** Returns the installed version. `isWhole` is false if the installation was interrupted. */

@@ -94,7 +94,29 @@ async function correctionSteps(
       change(`add ${name} to the group ${each}`, "-a", "-G", each);
     }
   }
+  for (const each of new Set(user.groups_absent)) {
+    if (!(await findAccount(host, "group", each))?.[3]?.split(",").includes(name)) continue;
+    const command = ["gpasswd", "-d", name, "--", each];
+    steps.push(programStep(host, `remove ${name} from the group ${each}`, command));
+  }
   return steps;
+}
+
+async function checkAbsentGroups(
+  { name, group, groups = [], groups_absent = [] }: User,
+  account: readonly string[] | undefined,
+  host: Host,
+): Promise<void> {
+  for (const each of groups_absent) {
+    const isPrimary = group === undefined && account
+      ? (await findAccount(host, "group", each))?.[2] === account[3]
+      : each === (group ?? name);
+    if (!isPrimary && !groups.includes(each)) continue;
+    const reason = isPrimary
+      ? 'it is the primary group; set another "group"'
+      : '"groups" has it too';
+    throw failure("invalid_params", `Cannot remove ${name} from the group "${each}": ${reason}`);
+  }
 }
 
 async function refuseGroupInUse(host: Host, [name, , gid]: readonly string[]): Promise<void> {
@@ -128,6 +150,7 @@ async function planRemoval(kind: AccountKind, name: string, host: Host): Promise
 export const accountModule: Module<"user" | "group"> = {
   async "core.user.present"(user, host) {
     const account = await findAccount(host, "user", user.name);
+    await checkAbsentGroups(user, account, host);
     return {
       subject: `user "${user.name}"`,
       steps: [

@@ -252,6 +252,40 @@ async function requestsOf(
   });
 }
 
+/** Half-installed packages count as work, although the package manager lists no upgrade for them. */
+async function planUpgrade(host: Host, tool: PackageTool): Promise<Plan> {
+  const { names = [], command = [] } = await tool.findUnfinished?.() ?? {};
+  const exit = await tool.simulate(tool.upgrade);
+  if (exit.code !== 0 && names.length === 0) {
+    throw failure("program_failed", describeExit(tool.upgrade[0], exit));
+  }
+  const added = [...new Set(tool.listAdded(exit.stdout))].sort();
+  const kept_back = [...new Set(tool.listKeptBack?.(exit.stdout))].sort();
+  if (kept_back.length > 0) {
+    host.warnings.add(
+      `These upgrades are kept back by a hold or a conflict: ${kept_back.join(", ")}`,
+    );
+  }
+  const finish = packageStep(host, tool, `finish the installation of ${names.join(", ")}`, command);
+  const upgrade = packageStep(host, tool, `upgrade ${added.join(", ") || "all"}`, tool.upgrade);
+  const packages = [...new Set([...names, ...added])].sort();
+  if (packages.length === 0 && host.isDryRun) {
+    const known = kept_back.length > 0 ? ` except ${kept_back.join(", ")} (kept back)` : "";
+    throw unpredictable(
+      `No upgrade is known${known}, but a dry run does not refresh the package lists`,
+    );
+  }
+  // A newer version may be the fix, and an upgrade that can start configures all packages.
+  const steps = exit.code !== 0
+    ? [finish, upgrade]
+    : added[0]
+    ? [upgrade]
+    : names[0]
+    ? [finish]
+    : [];
+  return { subject: subjectsOf(packages), steps, result: { packages, kept_back } };
+}
+
 export const pkgModule: Module<"pkg"> = {
   async "core.pkg.installed"(params, host) {
     const tool = getPackageTool(host);
@@ -310,18 +344,7 @@ export const pkgModule: Module<"pkg"> = {
     const tool = getPackageTool(host);
     const trouble = await refreshLists(host, tool);
     if (trouble) throw failure("lists_stale", trouble);
-    const exit = await tool.simulate(tool.upgrade);
-    if (exit.code !== 0) throw failure("program_failed", describeExit(tool.upgrade[0], exit));
-    const packages = [...new Set(tool.listAdded(exit.stdout))].sort();
-    if (packages.length === 0 && host.isDryRun) {
-      throw unpredictable("No upgrade is known, but a dry run does not refresh the package lists");
-    }
-    const step = packageStep(host, tool, `upgrade ${packages.join(", ")}`, tool.upgrade);
-    return {
-      subject: subjectsOf(packages),
-      steps: packages.length > 0 ? [step] : [],
-      result: { packages },
-    };
+    return await planUpgrade(host, tool);
   },
 
   async "core.pkg.absent"({ name: asked }, host) {

@@ -62,6 +62,7 @@ export interface Incarnation {
 }
 
 export interface IncarnationWithHosts extends Incarnation {
+  readonly left_out_hosts: readonly string[];
   readonly hosts: readonly { readonly sid: string; readonly role: string }[];
 }
 

@@ -34,17 +34,24 @@ const COLUMNS: readonly Column<{ sid: string; role: string; presence: string | u
 
 /** Lists the hosts of an incarnation, with the presence of the first 1,000 that the operator may see. */
 export function MembersCard(
-  { incarnation: { name, hosts } }: { incarnation: IncarnationWithHosts },
+  { incarnation: { name, hosts, left_out_hosts } }: { incarnation: IncarnationWithHosts },
 ) {
   const souls = useQuery<Listing<Soul>>(
     withQuery("/souls", { incarnation: name, limit: 1000 }),
     15_000,
   );
   const presences = new Map(souls.value?.items.map((soul) => [soul.sid, presenceOf(soul)]));
-  const rows = hosts.map((host) => ({ ...host, presence: presences.get(host.sid) }));
+  const rows = [
+    ...hosts.map((host) => ({ ...host, presence: presences.get(host.sid) })),
+    ...left_out_hosts.map((sid) => ({
+      sid,
+      role: "has the covens, but is left out",
+      presence: undefined,
+    })),
+  ];
   return (
     <Card title="Hosts" summary={count(hosts.length, "host")} flush>
-      {hosts.length > 0
+      {rows.length > 0
         ? (
           <Table
             label="Hosts"

@@ -2,6 +2,7 @@
   module: core.cmd.shell
   register: pending
   changed_when: register.self.exit_code == 0
+  failed_when: register.self.exit_code > 1
   params:
     read_only: true
     cmd: |

@@ -33,7 +33,6 @@
 - name: Create the users and their databases
   module: core.exec.run
   loop: { items: "${ input.users }", as: user }
-  failed_when: register.self.exit_code != 0
   params:
     user: postgres
     env: { NAME: "${ user.name }", PGPASSWORD: "${ user.password }" }
