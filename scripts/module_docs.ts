@@ -7,7 +7,7 @@
  * @module
  */
 
-import { HOST_STATES } from "../soulstack/destiny/modules/catalogue.ts";
+import { MODULE_STATES } from "../soulstack/destiny/modules/catalogue.ts";
 import { COPY_STATES } from "../soulstack/destiny/modules/copy_states.ts";
 import type { ModuleState, Param } from "../soulstack/destiny/modules/module_state.ts";
 import { TYPE_NAMES } from "../soulstack/destiny/modules/params.ts";
@@ -47,7 +47,7 @@ function renderState([name, state]: [string, ModuleState]): string {
   );
   const paragraphs = [
     `## ${name}`,
-    state.description,
+    state.description + (state.onKeeper ? " Needs `on: keeper`." : ""),
     own && sparseTable(COLUMNS, own),
     shared && `[File parameters](#file-parameters): ${shared.map(([name]) => name).join(", ")}.`,
     ...state.exclusive?.map((pair) => `${codes(pair, " and ")} exclude each other.`) ?? [],
@@ -62,7 +62,7 @@ if (import.meta.main) {
   const text = [
     HEAD,
     `## File parameters\n\n${sparseTable(COLUMNS, FILE_ROWS)}\n`,
-    ...Object.entries({ ...COPY_STATES, ...HOST_STATES }).map(renderState),
+    ...[...MODULE_STATES].map(renderState),
   ].join("\n");
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(path, text);
   else if (await Deno.readTextFile(path).catch(() => "") !== text) {

@@ -29,7 +29,7 @@ export function keeperCommand(): Command {
     .option("--reissue", "issue a new token for an existing operator who lost the old one")
     .option(
       "--setup",
-      "first set up Vault, the certificate and the configuration file; reads VAULT_ADDR, VAULT_TOKEN (of an administrator) and KEEPER_POSTGRES_DSN",
+      "first set up Vault, the certificate and the configuration file; reads VAULT_ADDR, VAULT_TOKEN (of an administrator), KEEPER_POSTGRES_DSN and KEEPER_REDIS_PASSWORD",
     )
     .option("--name <names...>", "with --setup: DNS names and IP addresses of this Keeper")
     .option("--host-domain <domains...>", "with --setup: domains whose hosts may get a certificate")

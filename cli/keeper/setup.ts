@@ -11,6 +11,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname, resolve } from "node:path";
+import { parseDocument } from "yaml";
 import { formatError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
@@ -23,6 +24,7 @@ import { replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
 
 const { parseKeeperConfig } = await import("../../soulstack/keeper/config/config.ts");
+const { closeRedis, openRedis } = await import("../../soulstack/keeper/cluster/redis.ts");
 const { openDatabase } = await import("../../soulstack/keeper/store/database.ts");
 const { issueCertificate, issueSecretId, setUpVault } = await import(
   "../../soulstack/keeper/vault/setup.ts"
@@ -127,6 +129,25 @@ async function writeCredentials(
   }
 }
 
+/** Adds the keys whose values depend on the rest of the configuration. */
+function completeConfig(text: string, hasRedisPassword: boolean): string {
+  const { redis, vault, listen } = parseKeeperConfig(text);
+  const isNew = !existsSync(listen.grpc.event_stream.tls.cert);
+  return setConfigKeys(text, {
+    ...isNew && !parseDocument(text).hasIn(["timings", "seed_ttl"]) &&
+      { "timings.seed_ttl": "30d" },
+    ...hasRedisPassword && !redis.password_ref &&
+      { "redis.password_ref": `vault:${vault.kv_mount}/keeper/redis` },
+  });
+}
+
+async function checkRedis({ redis }: KeeperConfig, admin: Vault, password: string | undefined) {
+  if (password === undefined) return;
+  const resolve: Vault["resolve"] = (reference, field) =>
+    reference === redis.password_ref ? Promise.resolve(password) : admin.resolve(reference, field);
+  await closeRedis(await openRedis(redis, { resolve }, silentLogger));
+}
+
 /** Sets up everything that is missing. Returns the first name of this Keeper. */
 export async function setUp(options: SetupOptions): Promise<string> {
   const names = parseNames("--name", options.name);
@@ -138,7 +159,8 @@ export async function setUp(options: SetupOptions): Promise<string> {
   }
   const before = existsSync(options.config) ? readText(options.config) : "";
   const caFile = readVariable("VAULT_CACERT");
-  const text = setConfigKeys(before, {
+  const redisPassword = Deno.env.get("KEEPER_REDIS_PASSWORD")?.replace(/[\r\n]+$/, "") || undefined;
+  let text = setConfigKeys(before, {
     ...before === "" ? defaultConfig(dirname(resolve(options.config))) : {},
     ...options.kid === undefined ? {} : { kid: options.kid },
     ...options.redis === undefined ? {} : { "redis.addr": options.redis },
@@ -148,6 +170,7 @@ export async function setUp(options: SetupOptions): Promise<string> {
   });
   let config: KeeperConfig;
   try {
+    text = completeConfig(text, redisPassword !== undefined);
     config = parseKeeperConfig(text);
   } catch (error) {
     throw usageError(`${formatError(error)}\nVAULT_ADDR sets vault.addr`);
@@ -155,9 +178,10 @@ export async function setUp(options: SetupOptions): Promise<string> {
   const admin = await openAdminVault(config);
   using _ = { [Symbol.dispose]: () => admin.close() };
   const dsn = readVariable("KEEPER_POSTGRES_DSN");
-  // A wrong URL must not be stored, because a second run does not replace it.
+  // A wrong URL or password must not be stored, because a second run does not replace it.
   if (dsn !== undefined) await (await openDatabase(dsn, config.postgres)).end();
-  const setup = { admin, config, hostDomains, dsn, report: console.log };
+  await checkRedis(config, admin, redisPassword);
+  const setup = { admin, config, hostDomains, dsn, redisPassword, report: console.log };
   const ca = await setUpVault(setup);
   const final = caFile === undefined ? text : keepVaultCa(caFile, options.config, text);
   if (final !== before) writeFile(options.config, final, 0o640);

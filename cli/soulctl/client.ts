@@ -2,7 +2,7 @@
 
 /** The HTTP client for the Keeper's REST API. @module */
 
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { CodedError, type ErrorCode, formatError } from "../../base/errors.ts";
 import { createHttpClient, fetchStream } from "../../base/http_client.ts";
 import { oneLine } from "../../base/words.ts";
 
@@ -29,6 +29,18 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   409: "conflict",
   429: "unavailable",
 };
+
+/** A Keeper refuses a client certificate by closing the connection. `fetch` has no code for that. */
+function explainHangUp(cause: unknown, { keeper_url, cert }: Credentials): unknown {
+  const isHangUp = /closed connection|connection (?:closed|reset)|broken pipe|fatal alert/i.test(
+    formatError(cause),
+  );
+  if (!isHangUp || !keeper_url.startsWith("https:")) return cause;
+  const advice = cert
+    ? "check that your client certificate is valid, and from the CA in listen.openapi.tls.client_ca"
+    : "if it requires a client certificate, log in with --cert and --key";
+  return new Error(`It closed the connection: ${advice}`);
+}
 
 export class KeeperClient {
   readonly #credentials: Credentials;
@@ -73,7 +85,9 @@ export class KeeperClient {
       },
       body: hasBody ? JSON.stringify(Object.fromEntries(rest)) : null,
     }).catch((cause) => {
-      throw new CodedError("unavailable", `Cannot reach the Keeper at "${keeper_url}"`, { cause });
+      throw new CodedError("unavailable", `Cannot reach the Keeper at "${keeper_url}"`, {
+        cause: explainHangUp(cause, this.#credentials),
+      });
     });
     if (response.ok) return response;
     const { status } = response;

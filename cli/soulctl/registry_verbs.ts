@@ -57,7 +57,7 @@ export const REGISTRY_VERBS: readonly Verb[] = [
       LIMIT,
     ],
     ask: "GET /souls",
-    columns: "sid transport status covens last_seen_at last_seen_by_kid",
+    columns: "sid transport status covens last_seen_at last_seen_by_kid agent_version",
   },
   {
     usage: "souls get <sid>",

@@ -10,6 +10,7 @@
 import { writeExecutable } from "../support/program.ts";
 import { findProgram, runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
+import { AGENT_PACKAGE_CASES } from "./agent_package_cases.ts";
 import { startContainer } from "./container.ts";
 import { prepareDebianRoot } from "./debian_root.ts";
 import { EXAMPLE_CASES } from "./example_cases.ts";
@@ -57,6 +58,7 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...SSH_CASES,
       ...PATCH_CASES,
       ...ROLLING_CASES,
+      ...AGENT_PACKAGE_CASES,
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { rootCertificates } from "node:tls";
 import { freeTcpPort } from "../support/ports.ts";
-import { findProgram } from "../../lab/services/daemon.ts";
+import { findProgram, runProgram } from "../../lab/services/daemon.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
@@ -42,6 +42,7 @@ stackTest("keeper init --setup", async (stack, t) => {
         VAULT_TOKEN: root.token,
         VAULT_CACERT: `${folder}/admin-ca.pem`,
         KEEPER_POSTGRES_DSN: services.postgres.dsn.replace("/postgres?", "/fresh?"),
+        KEEPER_REDIS_PASSWORD: "marked word",
       };
       const listeners = ["grpc.bootstrap", "grpc.event_stream", "openapi", "metrics"];
       Deno.writeTextFileSync(env.VAULT_CACERT, rootCertificates[0] ?? "");
@@ -56,13 +57,15 @@ stackTest("keeper init --setup", async (stack, t) => {
         ),
       );
       const init = "keeper init --config etc/keeper.yml --setup --name 127.0.0.1,LOCALHOST";
-      const printed = await batuta(
-        stack,
-        `${init} --archon admin --host-domain example.org --redis ${services.redis.socket}`,
-        0,
-        env,
+      const { socket } = services.redis;
+      const first = `${init} --archon admin --host-domain example.org --redis ${socket}`;
+      await runProgram("redis-cli", ["-s", socket, "config", "set", "requirepass", "marked word"]);
+      assert.match(
+        await batuta(stack, first, 1, { ...env, KEEPER_REDIS_PASSWORD: "x" }),
+        /password is wrong/,
       );
-      assert.ok(!printed.includes(root.token));
+      const printed = await batuta(stack, first, 0, env);
+      assert.ok(!printed.includes(root.token) && !printed.includes("marked"));
       assert.equal((Deno.statSync(`${folder}/etc/key.pem`).mode ?? 0) & 0o007, 0);
       assert.doesNotMatch(await batuta(stack, init, 0, env), /^(?:created|wrote|stored|allowed)/m);
       Deno.removeSync(env.VAULT_CACERT);
@@ -85,6 +88,8 @@ stackTest("keeper init --setup", async (stack, t) => {
       );
       assert.match(await enroll("web.example.net", 1), /add the host's domain/);
       await enroll("web.example.org", 0);
+      const [seed] = await keeper.fleet.sql`select expires_at from soul_seeds`;
+      assert.equal(Math.round((seed?.expires_at - Date.now()) / 86_400_000), 30);
       startProcess(stack, [...BATUTA, "soul", "run", "--config", `${folder}/soul.yml`]);
       await until(
         "the agent is online",

@@ -3,6 +3,7 @@
 /** Tests the Keeper with real Redis servers and Sentinels behind TLS, and with client certificates. @module */
 
 import assert from "node:assert/strict";
+import { formatError } from "../../base/errors.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { formatError } from "../../base/errors.ts";
 import { logIn } from "../../cli/soulctl/credentials.ts";
@@ -131,6 +132,10 @@ stackTest(
     };
     await assert.rejects(logInWith({}), { code: "unavailable" });
     await assert.rejects(logInWith(foreign), { code: "unavailable" });
+    assert.match(
+      String(await logInWith(foreign).catch(formatError)),
+      /from the CA in .*client_ca$/,
+    );
     await assert.rejects(logInWith({ ...own, key: foreign.key }), /not the key/);
     await assert.rejects(logInWith(own, "a.b.c"), { code: "unauthenticated" });
     await logInWith(own);

@@ -47,8 +47,14 @@ export const KEEPER_STATES = {
     description: "Generates the secrets that do not exist yet.",
     onKeeper: true,
     params: {
-      targets: required("list", "Secrets to generate, each with `path`, `field` and `policy`."),
-      policy: optional("object", "`length`, and `charset` or `allowed_chars`."),
+      targets: required(
+        "list",
+        "Such as `[{path: secret/services/shop/db}]`. An item can have a `field` (default `password`) and its own `policy`.",
+      ),
+      policy: optional(
+        "object",
+        "`length` (8 to 1024, default 32), and `allowed_chars` or a `charset`: `ascii-printable-safe` (default), `alphanumeric`, `hex` or `base64url`.",
+      ),
     },
     result: ["generated"],
   },
@@ -67,7 +73,7 @@ export const KEEPER_STATES = {
     result: ["hosts", "vm_ids"],
   },
   "core.bootstrap.delivered": {
-    description: "Delivers bootstrap tokens to new machines over SSH.",
+    description: "Not supported: it always fails. Use `self_onboard` of `core.cloud.created`.",
     onKeeper: true,
     params: {
       hosts: required("list", "The `hosts` result of `core.cloud.created`."),

@@ -48,6 +48,17 @@ async function connectionOptions(
   };
 }
 
+function explain(error: unknown): unknown {
+  const code = String(Object(error).message).split(" ")[0];
+  if (code !== "NOAUTH" && code !== "WRONGPASS") return error;
+  return new CodedError(
+    "unauthenticated",
+    `The password is ${
+      code === "NOAUTH" ? "missing" : "wrong"
+    }: pass it to "keeper init --setup" in KEEPER_REDIS_PASSWORD, or store it at redis.password_ref`,
+  );
+}
+
 export async function openRedis(
   settings: Settings,
   vault: Pick<Vault, "resolve">,
@@ -93,7 +104,7 @@ export async function openRedis(
     return redis;
   } catch (error) {
     await closeRedis(redis);
-    throw refuse(failure ?? error);
+    throw refuse(explain(failure ?? error));
   }
 }
 

@@ -29,7 +29,10 @@ export const TIMINGS = section({
   ),
   drain: duration("5m", "How long a stopping Keeper waits for the tasks that it runs over SSH."),
   token_ttl: duration("24h", "Lifetime of a bootstrap token."),
-  seed_ttl: duration("7d", "Lifetime of an agent's certificate."),
+  seed_ttl: duration(
+    "7d",
+    "Lifetime of an agent's certificate, which is renewed halfway. The set-up writes 30d.",
+  ),
 });
 
 const VAULT_NAME = /^[\w-]+(?:[./][\w-]+)*$/;

@@ -49,6 +49,7 @@ const SOUL = z.object({
   covens: TEXTS,
   traits: VALUES,
   note: TEXT,
+  agent_version: MAYBE_TEXT.describe("Of the permanent agent, when it last connected."),
   ssh_target: VALUES.nullable(),
   last_seen_at: TIME.nullable(),
   last_seen_by_kid: MAYBE_TEXT,
@@ -78,7 +79,8 @@ function selectSouls({ sql, grant }: Call, withFacts = false) {
   return sql`select sid, transport, ${sql.unsafe(SHOWN_STATUS)} as status, covens, traits, note,
     ssh_target, greatest(last_seen_at, case when transport = 'ssh' then facts_received_at end) as last_seen_at,
     last_seen_by as last_seen_by_kid, created_at as registered_at, created_by as created_by_aid,
-    created_at as requested_at ${facts}
+    created_at as requested_at, case when transport = 'agent' then agent_version end as agent_version
+    ${facts}
     from souls s where ${grant.coversHost()}`;
 }
 

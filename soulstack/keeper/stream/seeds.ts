@@ -185,7 +185,7 @@ export function invalidCertificateError(
 export async function identify(
   { sql: database }: Backends,
   certificate: X509Certificate | undefined,
-): Promise<Identity & { factsDigest: string | null }> {
+): Promise<Identity & { factsDigest: string | null; version: string | null }> {
   const sid = parseSid(/^DNS:(.*)$/.exec(certificate?.subjectAltName ?? "")?.[1] ?? "");
   if (certificate === undefined || sid === undefined) {
     throw new CodedError(
@@ -196,7 +196,8 @@ export async function identify(
   const fingerprint = fingerprintOf(certificate);
   const read = async (sql: Queries) => {
     const [row] = await sql`
-      select seed.status, transport, facts_digest from soul_seeds seed join souls using (sid)
+      select seed.status, transport, facts_digest, agent_version
+      from soul_seeds seed join souls using (sid)
       where fingerprint = ${fingerprint} and sid = ${sid}`;
     if (!row || !["issued", "active"].includes(row.status)) {
       throw invalidCertificateError(sid, row?.status ?? "unknown");
@@ -207,7 +208,7 @@ export async function identify(
       `Host "${sid}" is reached by SSH: stop its agent, or change its transport to "agent" in the Keeper`,
     );
   };
-  const { status, facts_digest: factsDigest } = await read(database);
+  const { status, facts_digest: factsDigest, agent_version: version } = await read(database);
   if (status === "issued") {
     await database.begin(async (sql) => {
       await lockHost(sql, sid);
@@ -216,7 +217,7 @@ export async function identify(
       await sql`update soul_seeds set status = 'active' where fingerprint = ${fingerprint}`;
     });
   }
-  return { sid, fingerprint, factsDigest };
+  return { sid, fingerprint, factsDigest, version };
 }
 
 /** Returns the fingerprints whose certificates are still valid for a stream. */

@@ -150,7 +150,7 @@ export class Streams {
     context: CallContext,
     replies: MessageQueue<Reply>,
   ): Promise<void> {
-    const { presence, exchange, counters, config, signal, log } = this.#fleet;
+    const { presence, exchange, counters, config, signal, log, sql } = this.#fleet;
     const identity = await identify(this.#fleet, context.peerCertificate);
     const { sid } = identity;
     let stream: Stream | undefined;
@@ -161,6 +161,10 @@ export class Streams {
         if (stream !== undefined) this.#take(stream, message);
         else if (message.payload.case === "hello") {
           stream = this.#open(identity, message.payload.value, context, replies);
+          const version = /^[\w.+~-]{1,64}$/.exec(message.payload.value.soulVersion)?.[0] ?? null;
+          if (version !== identity.version) {
+            await sql`update souls set agent_version = ${version} where sid = ${sid}`;
+          }
           if ((await presence.hold([[sid, Date.now()]])).length > 0) {
             throw alreadyConnectedError(sid);
           }

@@ -25,6 +25,8 @@ export interface VaultSetup {
   readonly hostDomains: readonly string[];
   /** The URL of PostgreSQL. It is needed only if Vault does not have it yet. */
   readonly dsn: string | undefined;
+  /** Stored at `redis.password_ref`, in the same way. */
+  readonly redisPassword?: string | undefined;
   /** Receives one line for each change. */
   readonly report: (line: string) => void;
 }
@@ -34,6 +36,8 @@ const KEEPER = "keeper";
 const CA_TTL = "87600h";
 const KEY_TYPE = { key_type: "ec", key_bits: 256 };
 const MOUNT_ATTEMPTS = 50;
+const DSN = { name: "PostgreSQL URL", field: "dsn", variable: "KEEPER_POSTGRES_DSN" };
+const PASSWORD = { name: "Redis password", field: "password", variable: "KEEPER_REDIS_PASSWORD" };
 
 async function read(admin: Vault, path: string): Promise<Fields | undefined> {
   return (await admin.call("GET", path))?.data ?? undefined;
@@ -90,7 +94,9 @@ export async function setUpVault(setup: VaultSetup): Promise<string> {
     const fields = { role_id, policies: KEEPER, token_ttl: "1h" };
     await create(`the AppRole "${KEEPER}"`, `auth/${mount}/role/${KEEPER}`, fields);
   }
-  await storeDsn(setup);
+  const { dsn, redisPassword, config: { postgres, redis } } = setup;
+  await storeCredential(setup, DSN, postgres.dsn_ref, dsn);
+  if (redis.password_ref) await storeCredential(setup, PASSWORD, redis.password_ref, redisPassword);
   return await readCa(admin, vault.pki_mount);
 }
 
@@ -115,25 +121,31 @@ async function setUpHostRole({ admin, config, hostDomains, report }: VaultSetup)
       "Cannot set up Vault: name the domain of your hosts with --host-domain",
     );
   }
-  if (added.length === 0) return;
+  const seconds = Math.ceil(config.timings.seed_ttl / 1000);
+  // Vault would shorten each certificate to the role's limit. A limit of 0 is none.
+  const isShort = role === undefined || (Number(role.max_ttl) || Infinity) < seconds;
+  if (added.length === 0 && !isShort) return;
   await admin.call("POST", path, {
     // With the server flag, a host could impersonate a Keeper.
     ...role ?? {
       allow_subdomains: true,
       server_flag: false,
-      max_ttl: `${Math.ceil(config.timings.seed_ttl / 1000)}s`,
       ...KEY_TYPE,
     },
+    ...isShort && { max_ttl: `${seconds}s` },
     allowed_domains: [...known, ...added],
   });
-  report(`allowed certificates for hosts in ${added.join(", ")}`);
+  if (isShort) report(`allowed certificates of ${Math.ceil(seconds / 86_400)} days`);
+  if (added.length > 0) report(`allowed certificates for hosts in ${added.join(", ")}`);
 }
 
-async function storeDsn({ admin, config: { postgres }, dsn, report }: VaultSetup): Promise<void> {
-  const [path, field] = [
-    pathOfReference(postgres.dsn_ref),
-    postgres.dsn_ref.split("#")[1] ?? "dsn",
-  ];
+async function storeCredential(
+  { admin, report }: VaultSetup,
+  { name, variable, field: usual }: typeof DSN,
+  reference: string,
+  value: string | undefined,
+): Promise<void> {
+  const [path, field] = [pathOfReference(reference), reference.split("#")[1] ?? usual];
   // A new key-value mount refuses requests for a moment.
   const backoff = { initialMs: 200, maximumMs: 200, random: noJitter };
   const fields = await retry(
@@ -141,17 +153,17 @@ async function storeDsn({ admin, config: { postgres }, dsn, report }: VaultSetup
     () => admin.read(path),
   );
   const stored = fields?.[field];
-  if (stored && (dsn === undefined || dsn === stored)) return;
-  if (stored || dsn === undefined) {
+  if (stored && (value === undefined || value === stored)) return;
+  if (stored || value === undefined) {
     throw new CodedError(
       "failedPrecondition",
       stored
-        ? `Cannot set up Vault: "${path}" has another PostgreSQL URL: unset KEEPER_POSTGRES_DSN, or replace the URL with "vault kv put"`
-        : "Cannot set up Vault: pass the URL of an empty PostgreSQL database in KEEPER_POSTGRES_DSN",
+        ? `Cannot set up Vault: "${path}" has another ${name}: unset ${variable}, or replace it with "vault kv put"`
+        : `Cannot set up Vault: pass the ${name} in ${variable}`,
     );
   }
-  await admin.write(path, { ...fields, [field]: dsn });
-  report(`stored the PostgreSQL URL at "${path}"`);
+  await admin.write(path, { ...fields, [field]: value });
+  report(`stored the ${name} at "${path}"`);
 }
 
 /** Issues a server certificate for a Keeper's DNS names and IP addresses, valid for a year. */

@@ -46,7 +46,6 @@ interface KeeperStream {
 }
 
 const RETRYABLE_CODES = ["unavailable", "deadlineExceeded", "internal", "unknown", "aborted"];
-const ROTATE_BEFORE_MS = 86_400_000;
 const LEASE_PAUSE_MS = 3000;
 const SHUTDOWN_FLUSH_MS = 2000;
 
@@ -245,7 +244,7 @@ class Agent {
     const endMs = Date.parse(validTo);
     // CAs backdate certificates, which would make a short-lived one due for rotation immediately.
     const dueMs = endMs -
-      Math.min(ROTATE_BEFORE_MS, (endMs - Math.max(Date.parse(validFrom), this.#rotatedMs)) / 3);
+      (endMs - Math.max(Date.parse(validFrom), this.#rotatedMs)) / 2;
     const failbackMs = failback.interval +
       (2 * Math.random() - 1) * Math.min(failback.spray, failback.interval / 2);
     return Promise.all([

@@ -37,6 +37,7 @@ export interface Soul {
   readonly covens: readonly string[];
   readonly traits: JsonObject;
   readonly note: string;
+  readonly agent_version: string | null;
   readonly ssh_target: JsonObject | null;
   readonly last_seen_at: string | null;
   readonly last_seen_by_kid: string | null;

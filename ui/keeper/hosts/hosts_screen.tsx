@@ -55,6 +55,7 @@ const COLUMNS: readonly Column<Soul>[] = [
     isSpare: true,
     cell: (host) => <When time={host.last_seen_at} />,
   },
+  { title: "Agent", width: 70, isSpare: true, cell: (host) => host.agent_version },
   {
     title: "CPUs",
     width: 64,
