@@ -30,8 +30,9 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   429: "unavailable",
 };
 
-/** A Keeper refuses a client certificate by closing the connection. `fetch` has no code for that. */
+/** A Keeper refuses a client certificate by closing the connection. */
 function explainHangUp(cause: unknown, { keeper_url, cert }: Credentials): unknown {
+  // deno-lint-ignore batuta/no-message-matching -- fetch has no error codes, and only the advice depends on it
   const isHangUp = /closed connection|connection (?:closed|reset)|broken pipe|fatal alert/i.test(
     formatError(cause),
   );

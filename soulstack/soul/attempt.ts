@@ -139,7 +139,6 @@ async function executeTask(
   task: RenderedTask,
   host: Host & Run,
   outcome: Outcome,
-  interruption: Interruption,
 ): Promise<void> {
   const makePlan = await prepare(task, host);
   const plan = await makePlan(host);
@@ -154,7 +153,7 @@ async function executeTask(
     host.signal.throwIfAborted();
     const diff = task.noDiff || task.noLog ? undefined : await step.diff?.();
     if (host.isDryRun) await step.foresee?.();
-    else await (step.mustFinish ? interruption.delayFor(step.act) : step.act());
+    else await (step.mustFinish ? host.mustFinish(step.act) : step.act());
     if (host.isDryRun && step.hasSideEffects) recordUnknownEffects(task, host);
     outcome.changes.push(step.summary);
     outcome.diff += diff ?? "";
@@ -212,9 +211,9 @@ export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
   };
   try {
     const cleanup = new DisposableStack();
-    const { signal } = interruption;
-    const host = { ...run, files: run.memory.files, signal, cleanup, warnings };
-    await executeTask(task, host, outcome, interruption).finally(() => cleanup.dispose());
+    const [{ signal }, mustFinish] = [interruption, interruption.delayFor.bind(interruption)];
+    const host = { ...run, files: run.memory.files, signal, mustFinish, cleanup, warnings };
+    await executeTask(task, host, outcome).finally(() => cleanup.dispose());
   } catch (error) {
     const code = codeOf(error);
     const earlier = code === "notFound" ? run.memory.unforeseenTask : undefined;

@@ -21,7 +21,8 @@ const PACKAGES = [
 const RECIPE = ["--variant=minbase", `--include=${PACKAGES}`, "bookworm"];
 
 /** Packages that tests install. They are downloaded with the dependencies that the root lacks. */
-const OFFERED = "nginx postgresql-15 openssh-server sudo git dnf-plugins-core haproxy socat";
+const OFFERED =
+  "nginx postgresql-15 openssh-server sudo git dnf-plugins-core haproxy socat python3-apt";
 
 /** Downloads packages into the working directory and indexes them. Uses only that directory. */
 const DOWNLOAD = String.raw`root=$1; mkdir -p state/lists/partial partial none

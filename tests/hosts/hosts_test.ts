@@ -8,9 +8,11 @@
  */
 
 import { writeExecutable } from "../support/program.ts";
+import { findCollection } from "../../soulstack/keeper/sources/ansible.ts";
 import { findProgram, runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
 import { AGENT_PACKAGE_CASES } from "./agent_package_cases.ts";
+import { ANSIBLE_CASES } from "./ansible_cases.ts";
 import { startContainer } from "./container.ts";
 import { prepareDebianRoot } from "./debian_root.ts";
 import { EXAMPLE_CASES } from "./example_cases.ts";
@@ -58,14 +60,20 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...SSH_CASES,
       ...PATCH_CASES,
       ...ROLLING_CASES,
+      ...ANSIBLE_CASES,
       ...AGENT_PACKAGE_CASES,
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;
     if (!WITH_FULL_TIER && !REQUIRED.test(name)) continue;
-    await t.step(name, async () => {
-      await using host = await startContainer(root, out);
-      await check(host, () => startContainer(root, out));
+    const ignore = name in ANSIBLE_CASES && findCollection("community.general") === undefined;
+    await t.step({
+      name,
+      ignore,
+      async fn() {
+        await using host = await startContainer(root, out);
+        await check(host, () => startContainer(root, out));
+      },
     });
   }
 });

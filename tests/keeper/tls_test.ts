@@ -3,7 +3,6 @@
 /** Tests the Keeper with real Redis servers and Sentinels behind TLS, and with client certificates. @module */
 
 import assert from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { formatError } from "../../base/errors.ts";
 import { logIn } from "../../cli/soulctl/credentials.ts";

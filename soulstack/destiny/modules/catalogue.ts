@@ -6,6 +6,7 @@
  * @module
  */
 
+import { ANSIBLE_STATES } from "./ansible_states.ts";
 import { COPY_STATES } from "./copy_states.ts";
 import { FILE_STATES } from "./file_states.ts";
 import { KEEPER_STATES } from "./keeper_states.ts";
@@ -21,6 +22,7 @@ export const HOST_STATES = {
   ...SYSTEM_STATES,
   ...NETWORK_STATES,
   ...RESTART_STATES,
+  ...ANSIBLE_STATES,
 };
 
 const PRINT: ModuleState = {

@@ -62,6 +62,8 @@ export interface ModuleState {
   readonly oneOf?: readonly string[];
   /** The module accepts any parameters. */
   readonly isOpen?: true;
+  /** The result has any fields. */
+  readonly hasAnyResult?: true;
   /** Runs on the Keeper, not on a host. */
   readonly onKeeper?: true;
 }

@@ -86,7 +86,7 @@ export function readDefinition(
     destinies: new Map(
       listDependencies(sources, folder).map(({ name }) => [name, findDestiny(name)]),
     ),
-    failsOnExitCode: node?.get("fail_on_exit_code")?.value === true,
+    manifest: node,
     customModules: readCustomModules(
       node?.get("modules")?.items.flatMap((each) => each.get("name") ?? []),
       node,

@@ -46,7 +46,7 @@ export function readDestiny(sources: Sources, folder: string): Destiny | undefin
       seen,
       includeFolders: [join(folder, "tasks")],
       templateFolders: [folder],
-      failsOnExitCode: node?.get("fail_on_exit_code")?.value === true,
+      manifest: node,
       customModules: readCustomModules(node?.get("required_modules")?.items, node, findings),
     },
   );

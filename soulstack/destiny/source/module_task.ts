@@ -8,11 +8,12 @@
 
 import { join } from "node:path/posix";
 import type { Node } from "../document/node.ts";
-import { type Cell, type Cells, readCells } from "../expression/cell.ts";
+import { type Cell, type Cells, readCell, readCells } from "../expression/cell.ts";
 import { type ExpressionContext, IMPURE, readExpression } from "../expression/expression.ts";
 import { findPattern } from "../expression/pattern.ts";
 import { type Findings, sourceError, suggest } from "../finding.ts";
 import { memoize } from "../memoize.ts";
+import { ANSIBLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { parseDurationMs } from "../modules/forms.ts";
 import type { ModuleState } from "../modules/module_state.ts";
@@ -41,6 +42,35 @@ const DEFAULT_RETRY_DELAY_MS = 5000;
 /** Timers cannot exceed 2^31 ms. */
 const MAX_DURATION_MS = 24 * 86_400_000;
 
+/** Returns the fields of a module's result, if they are known. */
+export function resultFieldsOf(state: ModuleState | undefined): readonly string[] | undefined {
+  return state?.hasAnyResult ? undefined : state?.result;
+}
+
+/** Reads the module and its parameters. A module of Ansible becomes a call of the adapter. */
+function readCall(
+  node: Node,
+  setting: ExpressionContext,
+  { manifest, customModules }: TaskListContext,
+): Pick<ModuleAction, "module" | "params"> {
+  const [name, params] = [node.get("module"), node.get("params")];
+  const collection = name?.text?.split(".", 2).join(".") ?? "";
+  const isOfAnsible = collection === "ansible.builtin" ||
+    manifest?.get("ansible_collections")?.items.some(({ text }) => text === collection);
+  if (name === undefined || !isOfAnsible || customModules.has(collection)) {
+    return { module: name?.text ?? "", params: readCells(params, setting) };
+  }
+  const cells = new Map([["module", readCell(name, setting)]]);
+  if (params?.entries.size) cells.set("args", readCell(params, setting));
+  // Ansible reads YAML 1.1, where 0644 is an octal number.
+  for (const [key, { value, written, place }] of params?.entries ?? []) {
+    if (typeof value !== "bigint" || !/^0\d/.test(written)) continue;
+    const message = `Parameter "${key}" would become a decimal number: put it in quotes`;
+    setting.findings.error(place, "module_param_invalid", message);
+  }
+  return { module: ANSIBLE, params: cells };
+}
+
 /** Parses the keys that only a task with `module` has. */
 export function readModuleAction(
   node: Node,
@@ -48,9 +78,8 @@ export function readModuleAction(
   unit: TaskListContext,
 ): ModuleAction {
   const { findings } = setting;
-  const module = node.get("module")?.text ?? "";
+  const { module, params } = readCall(node, setting, unit);
   const state = MODULE_STATES.get(module);
-  const params = readCells(node.get("params"), setting);
   if (state === undefined) checkCustom(module, node.get("module") ?? node, unit);
   if (node.get("params") === undefined) {
     findings.error(
@@ -72,7 +101,10 @@ export function readModuleAction(
   }
   const after = {
     ...setting,
-    names: { ...setting.names, register: unit.registers.withSelf(resultWith(state?.result)) },
+    names: {
+      ...setting.names,
+      register: unit.registers.withSelf(resultWith(resultFieldsOf(state))),
+    },
   };
   const verdict = (key: string) => {
     const expression = readExpression(node.get(key), { ...after, without: IMPURE });
@@ -90,7 +122,8 @@ export function readModuleAction(
     findSource: readSource(module, params.get("source"), node, unit),
     changedWhen: verdict("changed_when"),
     failedWhen: verdict("failed_when"),
-    failsOnExitCode: unit.failsOnExitCode && state?.result.includes("exit_code") === true &&
+    failsOnExitCode: unit.manifest?.get("fail_on_exit_code")?.value === true &&
+      state?.result.includes("exit_code") === true &&
       !node.get("failed_when") && !retry?.get("until"),
     until: readExpression(retry?.get("until"), { ...after, without: IMPURE }),
     attempts: typeof count === "bigint" ? Number(count) : 1,
@@ -169,7 +202,7 @@ function checkCustom(
     ? suggest(module, siblings.length > 0 ? siblings : MODULE_STATES.keys())
     : `declare "${name}" under ${
       destinies ? '"modules" of service.yml' : '"required_modules" of destiny.yml'
-    }`;
+    }, or under "ansible_collections"`;
   sources.findings.error(node.place, "module_unknown", `There is no module "${module}": ${hint}`);
 }
 

@@ -44,7 +44,7 @@ export interface ServiceContext {
   readonly schema: Node | undefined;
   readonly destinies: ReadonlyMap<string, Destiny | undefined>;
   readonly customModules: CustomModules;
-  readonly failsOnExitCode: boolean;
+  readonly manifest: Node | undefined;
   readonly essence: Essence;
   /** The input fields that any scenario declares. */
   readonly inputsOfAll: ReadonlySet<string>;

@@ -93,6 +93,13 @@ const as = text("the name of each item", IDENTIFIER);
 const value: Shape = { about: "the value" };
 const tag = text("a tag", form(/^\w[\w.:-]*$/, 'a tag such as "config"; write several as [a, b]'));
 const failOnExitCode = flag("a non-zero exit code fails a command without failed_when");
+const ansibleCollections = list(
+  "the Ansible collections whose modules tasks use, besides ansible.builtin",
+  text(
+    "a collection",
+    form(/^(?!core\.)[a-z]\w*\.[a-z]\w*$/, 'a name such as "community.general"'),
+  ),
+);
 const vaultScope = list(
   "the secrets that vault() may read if the input chooses the path",
   text(
@@ -287,6 +294,7 @@ export const FILES = {
         modules: list("custom modules", record({ name: CUSTOM_MODULE, ref: REF }, "name", "ref")),
         plugins: PLUGINS,
         fail_on_exit_code: failOnExitCode,
+        ansible_collections: ansibleCollections,
         lifecycle: record({
           auto_create: flag("creation runs a scenario"),
           auto_destroy: flag("removal runs a scenario"),
@@ -320,6 +328,7 @@ export const FILES = {
       input,
       output: map("the output fields", { ref: "field" }),
       fail_on_exit_code: failOnExitCode,
+      ansible_collections: ansibleCollections,
       required_modules: list("custom modules", CUSTOM_MODULE),
       plugins: PLUGINS,
       vault_scope: vaultScope,

@@ -113,8 +113,8 @@ export interface TaskListContext {
   readonly includeFolders: readonly string[];
   readonly templateFolders: readonly string[];
   readonly customModules: CustomModules;
-  /** The `fail_on_exit_code` of the manifest. */
-  readonly failsOnExitCode: boolean;
+  /** The service.yml or destiny.yml. */
+  readonly manifest: Node | undefined;
   /** Only in a scenario: the declared destinies, or `undefined` where the sources are missing. */
   readonly destinies?: ReadonlyMap<string, Destiny | undefined>;
   /** Only in a destiny. */

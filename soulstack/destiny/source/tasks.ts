@@ -12,7 +12,7 @@ import type { Read } from "../expression/parse.ts";
 import { Findings, suggest } from "../finding.ts";
 import { violationsOf } from "../input/check.ts";
 import { textsOf } from "../value.ts";
-import { readModuleAction } from "./module_task.ts";
+import { readModuleAction, resultFieldsOf } from "./module_task.ts";
 import { resultWith } from "./registers.ts";
 import { COVEN, FILES } from "./shapes.ts";
 import type { Action, Loop, Task, TaskListContext } from "./task.ts";
@@ -122,7 +122,7 @@ function readTask(node: Node, kind: TaskKind, level: Level): Task {
   };
   const fields = action.kind === "apply"
     ? action.destiny && [...action.destiny.output.keys()]
-    : state?.result;
+    : resultFieldsOf(state);
   registers.declare(
     node,
     { ...resultWith(fields), isUnlogged: hasUnloggedOutput(task) },

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the executables of plug-ins from Git, and answers the requests of agents for them. @module */
+/** Answers the requests of agents for plug-ins from Git, and for Ansible's modules. @module */
 
 import { createHash } from "node:crypto";
+import { gzipSync } from "node:zlib";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import type {
@@ -11,6 +12,8 @@ import type {
   PluginSource,
   RenderedTask,
 } from "../../../proto/gen/soul/keeper_pb.ts";
+import { ANSIBLE, ANSIBLE_DOWNLOAD } from "../../destiny/modules/ansible_states.ts";
+import { readAnsibleFiles } from "./ansible.ts";
 import type { Git } from "./git.ts";
 
 const CHUNK_BYTES = 1 << 20;
@@ -33,24 +36,37 @@ export class PluginExecutables implements Disposable {
     { sha256, offset }: PluginRequest,
     tasks: readonly RenderedTask[],
   ): Promise<MessageInitShape<typeof PluginChunkSchema>> {
-    const source = tasks.find(({ plugin }) => plugin?.sha256 === sha256 && plugin.source)?.plugin
-      ?.source;
-    if (source === undefined) return { sha256, offset, error: "No task of the request uses it" };
+    const found = this.#find(sha256, tasks);
+    if (found === undefined) return { sha256, offset, error: "No task of the request uses it" };
     try {
-      const [bytes, end] = [await this.#get(source, sha256), offset + CHUNK_BYTES];
+      const [bytes, end] = [await found, offset + CHUNK_BYTES];
       return { sha256, offset, data: bytes.subarray(offset, end), isLast: end >= bytes.length };
     } catch (error) {
       return { sha256, offset, error: formatError(error) };
     }
   }
 
-  #get(source: PluginSource, sha256: string): Promise<Uint8Array> {
-    const key = JSON.stringify([source.git, source.ref, source.file, sha256]);
+  #find(sha256: string, tasks: readonly RenderedTask[]): Promise<Uint8Array> | undefined {
+    if (sha256.startsWith(ANSIBLE_DOWNLOAD)) {
+      const name = sha256.slice(ANSIBLE_DOWNLOAD.length);
+      const isUsed = tasks.some(({ module, params }) =>
+        module === ANSIBLE && (params?.module === name || /^\w+\.\w+$/.test(name))
+      );
+      const read = async () => gzipSync(JSON.stringify(await readAnsibleFiles(name)), { level: 1 });
+      return isUsed ? this.#get(sha256, read) : undefined;
+    }
+    const source = tasks.find(({ plugin }) => plugin?.sha256 === sha256 && plugin.source)?.plugin
+      ?.source;
+    const key = JSON.stringify([source?.git, source?.ref, source?.file, sha256]);
+    return source && this.#get(key, () => this.#read(source, sha256));
+  }
+
+  #get(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const forget = () => {
       clearTimeout(this.#cache.get(key)?.timer);
       this.#cache.delete(key);
     };
-    const bytes = this.#cache.get(key)?.bytes ?? this.#read(source, sha256);
+    const bytes = this.#cache.get(key)?.bytes ?? read();
     forget();
     const timer = setTimeout(forget, KEEP_MS);
     Deno.unrefTimer(Number(timer));

@@ -46,6 +46,8 @@ export interface Host {
   readonly files: Files;
   /** Aborts when the task is cancelled or times out. */
   readonly signal: AbortSignal;
+  /** Runs work that would damage the host if stopped, so that `signal` waits for it. */
+  readonly mustFinish: <T>(work: () => T) => Promise<Awaited<T>>;
   /** Resources that are released when the attempt ends. */
   readonly cleanup: DisposableStack;
   readonly warnings: Set<string>;

@@ -22,10 +22,10 @@ export class Interruption implements Disposable {
     return this.#own.signal;
   }
 
-  async delayFor(work: () => unknown): Promise<void> {
+  async delayFor<T>(work: () => T): Promise<Awaited<T>> {
     this.#isDelaying = true;
     try {
-      await work();
+      return await work();
     } finally {
       this.#isDelaying = false;
       this.#follow();

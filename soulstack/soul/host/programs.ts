@@ -18,7 +18,7 @@ import { CapturedOutput } from "./output.ts";
 /** The default limit on the captured stdout and stderr, each. */
 const OUTPUT_BYTES = 16 * 2 ** 20;
 /** The grace period between SIGTERM and SIGKILL. */
-const GRACE_MS = 3000;
+export const GRACE_MS = 3000;
 /**
  * How long to read output after the exit. A daemon that the program started may keep the pipes
  * open.
@@ -108,14 +108,14 @@ function switchTo(user: Identity | undefined): string[] {
 /** Starts a program, such as a decompressor, whose output the caller reads as a stream. */
 export function startProgram(
   [name = "", ...args]: readonly string[],
-  { env }: Pick<RunOptions, "env"> = {},
+  { env, stdin = "null" }: Pick<RunOptions, "env"> & { stdin?: "null" | "piped" } = {},
 ): Deno.ChildProcess {
   return new Deno.Command(getProgram(name), {
     args,
     cwd: "/",
     clearEnv: true,
     env: environmentOf({ env }),
-    stdin: "null",
+    stdin,
     stdout: "piped",
     stderr: "piped",
     detached: true,

@@ -14,6 +14,7 @@ type NameOf<State> = State extends `core.${infer Name}.${string}` ? Name : never
 
 const MODULES: { readonly [Name in NameOf<keyof Module<string>>]: () => Promise<Module<Name>> } = {
   agent: async () => (await import("./restart.ts")).restartModule,
+  ansible: async () => (await import("./ansible.ts")).ansibleModule,
   archive: async () => (await import("./archive.ts")).archiveModule,
   block: async () => (await import("./line.ts")).lineModule,
   cmd: async () => (await import("./command.ts")).commandModule,

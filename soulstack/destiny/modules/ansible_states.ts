@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Declares the adapter for Ansible's modules, and the files that an agent downloads for it. @module */
+
+import { matching } from "./forms.ts";
+import { type ModuleState, optional, preset, required } from "./module_state.ts";
+
+export const ANSIBLE = "core.ansible.run";
+
+export const ANSIBLE_STATES = {
+  [ANSIBLE]: {
+    description:
+      "Runs [a module of your Ansible installation](../soul-stack/ansible.md), and returns its result.",
+    params: {
+      module: required("string", "The module's full name.", {
+        form: matching(/^\w+\.\w+\.\w+$/, 'a name such as "ansible.builtin.stat"'),
+      }),
+      args: optional("object", "The module's parameters.", { secret: true }),
+      python: preset("string", "python3", "The interpreter on the host."),
+    },
+    result: [],
+    hasAnyResult: true,
+  },
+} as const satisfies Record<string, ModuleState>;
+
+/**
+ * An agent asks for Ansible's files as for a plug-in, with this prefix and a name in place of the
+ * digest: that of a module, or of a collection for its `module_utils`.
+ */
+export const ANSIBLE_DOWNLOAD = "ansible:";
+
+/** The answer to such a request, which is sent as JSON in gzip. */
+export interface AnsibleFiles {
+  /** Python sources by their path below the import root. */
+  readonly files: Readonly<Record<string, string>>;
+  /** The collections whose `module_utils` these files mention. */
+  readonly needs: readonly string[];
+  /** Of a module: its name in Python. */
+  readonly main?: string;
+  /** Of a module: whether Ansible runs an action plug-in in front of it. */
+  readonly hasAction?: boolean;
+}
