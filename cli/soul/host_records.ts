@@ -13,11 +13,10 @@ import { join } from "node:path";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { formatError } from "../../base/errors.ts";
 import type { RunSpec } from "../../soulstack/destiny/plan/plan.ts";
-import type { PendingTasks } from "../../soulstack/destiny/plan/triggers.ts";
+import type { PendingTasks } from "../../soulstack/destiny/plan/pending.ts";
 import { HOST, inHome } from "../platform.ts";
 import { replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
-import type { Target } from "./targets.ts";
 
 type Kind = "pending" | "facts";
 
@@ -27,7 +26,11 @@ export class HostRecords {
   #hasWarned = false;
 
   /** With a state file, the records are next to it. */
-  constructor(what: RunSpec["what"], targets: readonly Target[], stateFile: string | undefined) {
+  constructor(
+    what: RunSpec["what"],
+    targets: readonly { name: string; address: string }[],
+    stateFile: string | undefined,
+  ) {
     const home = HOST.variable("XDG_STATE_HOME") ?? inHome(HOST, ".local", "state");
     const owner = "service" in what ? `${what.service.name}.${what.incarnation.name}` : what.name;
     this.#folder = stateFile === undefined

@@ -22,7 +22,7 @@ import type { CommandOutput } from "./plan/command_output.ts";
 import type { HostRequest } from "./plan/host_progress.ts";
 import type { Member, RunSpec } from "./plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "./plan/run.ts";
-import type { PendingTasks } from "./plan/triggers.ts";
+import type { PendingTasks } from "./plan/pending.ts";
 import { Secrets } from "./secrets.ts";
 import { fieldOf } from "./value.ts";
 

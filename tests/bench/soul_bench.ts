@@ -13,9 +13,8 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { compile } from "../../scripts/compile.ts";
-import { ROOT } from "../../scripts/tree.ts";
 import { MANIFEST, member, noop, play, scenario } from "../../soulstack/destiny/testing.ts";
+import { writeExecutable } from "../support/program.ts";
 import { runProgram } from "../support/run_program.ts";
 import { writeFiles } from "../support/write_files.ts";
 import { median, report, sized } from "./figures.ts";
@@ -47,19 +46,32 @@ const TASKS = [1, 2, 3, 4].flatMap((n) => [
   ],
 ]);
 
-const SOURCES = {
-  "twenty/destiny.yml":
-    "name: twenty\ninput: {root: {type: string}, port: {type: integer, default: 80}}",
-  "twenty/tasks/main.yml": TASKS.map(([ours]) => `- {module: ${ours}}\n`).join("").replaceAll(
-    "@",
-    "${ input.root }",
-  ),
-  "twenty/templates/a.tmpl": "port = {{ .input.port }}\n",
-  "play.yml": `- hosts: all\n  gather_facts: false\n  vars: {number: 80}\n  tasks:\n${
-    TASKS.map(([, theirs]) => `  - ${theirs}\n`).join("").replaceAll("@", "{{ root }}")
-  }`,
-  "a.j2": "port = {{ number }}\n",
-};
+/** The same modules of Ansible on both sides. */
+const ADAPTED_TASKS = [1, 2, 3, 4].flatMap((n) => [
+  ["file", `{path: "@/${n}", state: directory, mode: "0750"}`],
+  ["lineinfile", `{path: "@/${n}/list", line: one, create: true}`],
+  ["blockinfile", `{path: "@/${n}/conf", block: two, create: true}`],
+  ["command", `{argv: [cp, "@/${n}/list", "@/${n}/copy"], creates: "@/${n}/copy"}`],
+  ["replace", `{path: "@/${n}/copy", regexp: one, replace: three}`],
+]).map((
+  [module, params],
+) => [`ansible.builtin.${module}, params: ${params}`, `${module}: ${params}`]);
+
+function sourcesOf(tasks: readonly string[][]): Record<string, string> {
+  return {
+    "twenty/destiny.yml":
+      "name: twenty\ninput: {root: {type: string}, port: {type: integer, default: 80}}",
+    "twenty/tasks/main.yml": tasks.map(([ours]) => `- {module: ${ours}}\n`).join("").replaceAll(
+      "@",
+      "${ input.root }",
+    ),
+    "twenty/templates/a.tmpl": "port = {{ .input.port }}\n",
+    "play.yml": `- hosts: all\n  gather_facts: false\n  vars: {number: 80}\n  tasks:\n${
+      tasks.map(([, theirs]) => `  - ${theirs}\n`).join("").replaceAll("@", "{{ root }}")
+    }`,
+    "a.j2": "port = {{ number }}\n",
+  };
+}
 
 async function timed(work: () => Promise<string>, expected: RegExp): Promise<number> {
   const startMs = performance.now();
@@ -80,9 +92,15 @@ function contentOf(folder: string): unknown[] {
   });
 }
 
-async function measureApply(program: string, ansible: string, cwd: string): Promise<void> {
-  writeFiles(cwd, SOURCES);
+async function measureApply(
+  program: string,
+  ansible: string,
+  cwd: string,
+  [what, tasks]: [string, string[][]],
+): Promise<void> {
+  writeFiles(cwd, sourcesOf(tasks));
   const env = {
+    PATH: `${ansible}:${Deno.env.get("PATH")}`,
     LC_ALL: "C.UTF-8",
     ANSIBLE_PIPELINING: "1",
     ANSIBLE_HOME: `${cwd}/ansible`,
@@ -97,7 +115,8 @@ async function measureApply(program: string, ansible: string, cwd: string): Prom
     const value = await medianOf(() => {
       if (which === "first") ours = Deno.makeTempDirSync({ dir: cwd });
       return timed(
-        () => runProgram(program, ["soulctl", "apply", "twenty", "-i", `root=${ours}`], { cwd }),
+        () =>
+          runProgram(program, ["soulctl", "apply", "twenty", "-i", `root=${ours}`], { cwd, env }),
         new RegExp(`^${changes} changed`, "m"),
       );
     });
@@ -106,7 +125,7 @@ async function measureApply(program: string, ansible: string, cwd: string): Prom
       new RegExp(`changed=${changes} `),
     );
     deepStrictEqual(contentOf(ours), contentOf(theirs));
-    report(`twenty tasks on this host, ${which} run`, value, "ms", {
+    report(`twenty ${what} on this host, ${which} run`, value, "ms", {
       peer: "Ansible 2.19",
       peerValue,
     });
@@ -160,9 +179,10 @@ try {
   const program = join(folder, "batuta");
   const [ansible] = await Promise.all([
     installPeer("ansible"),
-    compile({ main: join(ROOT, "main.ts"), out: program, way: "pack" }),
+    writeExecutable(program),
   ]);
-  await measureApply(program, ansible, folder);
+  await measureApply(program, ansible, folder, ["tasks", TASKS]);
+  await measureApply(program, ansible, folder, ["Ansible modules", ADAPTED_TASKS]);
   await measureLint(program, folder);
   measurePlanning();
 } finally {

@@ -137,6 +137,8 @@ export const ROLLING_CASES: Cases = {
     await using web1 = await startAnother();
     await using web2 = await startAnother();
     await connect(lb, [web1, web2]);
+    // HAProxy's unit mounts this path, which the container lacks.
+    await lb.sh("touch /dev/log");
     const configs = await Promise.all([lb, web1, web2].map(async (host, n) => {
       const file = await prepareSsh(host, (name) => folder.at(`${name}${n}`));
       await host.sh("rm /usr/sbin/policy-rc.d");

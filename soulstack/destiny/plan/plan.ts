@@ -22,7 +22,7 @@ import { mergeEssence } from "./essence.ts";
 import { type Entry, mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
 import { KEEPER } from "./results.ts";
 import { selectTasks, type TagSelection } from "./tags.ts";
-import type { PendingTasks } from "./triggers.ts";
+import type { PendingTasks } from "./pending.ts";
 
 /** A host from the registry, with the facts that it reported. */
 export interface Member {

@@ -24,11 +24,12 @@ import type { Secrets } from "../secrets.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
 import { HostProgress, type HostRequest, type Job, type RunContext } from "./host_progress.ts";
 import { mayChangeHosts } from "./outline.ts";
+import type { PendingTasks } from "./pending.ts";
 import { acceptInput, makePlan, membersOf, type Plan, type RunSpec } from "./plan.ts";
 import { finalState, preflight } from "./preflight.ts";
 import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
 import { batchesOf, type Step, stepsOf } from "./schedule.ts";
-import { type PendingTasks, Triggers } from "./triggers.ts";
+import { Triggers } from "./triggers.ts";
 import { View } from "./view.ts";
 
 /** The next action that the caller must take for a run. */

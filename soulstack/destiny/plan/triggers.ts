@@ -9,23 +9,9 @@
  */
 
 import { chainOf, type Entry } from "./outline.ts";
+import type { PendingTask, PendingTasks } from "./pending.ts";
 import { KEEPER } from "./results.ts";
 import type { View } from "./view.ts";
-
-/** A triggered task or block that has not succeeded. It contains nothing but source text. */
-export type PendingTask = {
-  /** The scenario or destiny that ran last. */
-  readonly scenario: string;
-  /** The application of a destiny that contains the task, or an empty string. */
-  readonly within: string;
-  readonly name: string;
-  readonly onchanges: string;
-  /** Tells apart the tasks whose other fields are equal. */
-  readonly ordinal: number;
-};
-
-/** Pending tasks by SID. */
-export type PendingTasks = ReadonlyMap<string, readonly PendingTask[]>;
 
 interface HostTriggers {
   /** For each handler, the number of reasons to run it. */

@@ -6,7 +6,7 @@ import { SEED } from "../../../base/testing_seed.ts";
 import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { member, noop, orderOf, type Play, play, scenario } from "../testing.ts";
 import { Run } from "./run.ts";
-import type { PendingTasks } from "./triggers.ts";
+import type { PendingTasks } from "./pending.ts";
 
 const { CHANGED, FAILED, OK, SKIPPED } = TaskStatus;
 const CONF = noop("conf", "register: c");

@@ -11,7 +11,7 @@
  */
 
 import type { Status } from "../../destiny/plan/results.ts";
-import type { PendingTasks } from "../../destiny/plan/triggers.ts";
+import type { PendingTasks } from "../../destiny/plan/pending.ts";
 
 /** The exclusive permission to execute a run. */
 export interface Lease {

@@ -68,8 +68,7 @@ export class PluginExecutables implements Disposable {
     };
     const bytes = this.#cache.get(key)?.bytes ?? read();
     forget();
-    const timer = setTimeout(forget, KEEP_MS);
-    Deno.unrefTimer(Number(timer));
+    const timer = setTimeout(forget, KEEP_MS).unref();
     this.#cache.set(key, { bytes, timer });
     bytes.catch(forget);
     return bytes;

@@ -2,7 +2,7 @@
 
 /** Stores the triggered tasks that runs have not finished, by incarnation or pushed destiny. @module */
 
-import type { PendingTask, PendingTasks } from "../../destiny/plan/triggers.ts";
+import type { PendingTask, PendingTasks } from "../../destiny/plan/pending.ts";
 import type { Queries } from "./database.ts";
 import { jsonb } from "./records.ts";
 

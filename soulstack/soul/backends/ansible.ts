@@ -51,7 +51,7 @@ export class AnsibleRunner {
     runner.#child.ref();
     cleanup.defer(() => {
       runner.#child.unref();
-      Deno.unrefTimer(Number(runner.#idleTimer = setTimeout(() => runner.#stop(), IDLE_MS)));
+      runner.#idleTimer = setTimeout(() => runner.#stop(), IDLE_MS).unref();
     });
     return runner;
   }
