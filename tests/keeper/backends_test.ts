@@ -114,10 +114,10 @@ stackTest("the backends of a Keeper", async (stack, t) => {
       vault.secrets.set("secret/keeper/redis", { password: "sesame", old: "hunter2" });
       const password_ref = "vault:secret/keeper/redis";
       assert.equal(await faultsOf(stack, { redis: { password_ref } }), "");
-      assert.match(await faultsOf(stack), /Redis.*NOAUTH/);
+      assert.match(await faultsOf(stack), /Redis.*password is missing/);
       assert.match(
         await faultsOf(stack, { redis: { password_ref: `${password_ref}#old` } }),
-        /^(?!.*hunter2).*WRONGPASS/s,
+        /^(?!.*hunter2).*password is wrong/s,
       );
     },
   );
