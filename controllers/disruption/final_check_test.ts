@@ -97,7 +97,7 @@ const CHANGES = {
   reverting: (w, id) => w.put(ClusterMachineConfigStatus, id, { applyingSha256: "b" }),
   unreachable: (w, id) => w.put(TalosSessionStatus, id, { connected: false }),
   leaseExpired: (w, id) => w.expired = id,
-  mostLeasesExpired: (w) => w.expired = "abwx",
+  halfOfLeasesExpired: (w) => w.expired = "awx",
 } satisfies Record<string, Change>;
 
 type Changes = readonly (keyof typeof CHANGES)[];
@@ -147,7 +147,7 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["wipe", ["otherDown", ...BROKEN], BUDGET],
   ["wipe", ["uncordoned", ...BROKEN], "DrainingNode"],
   ["leaveEtcd", ["lastReplica", "unreachable"], DATA],
-  ["leaveEtcd", ["lastReplica", "unreachable", "mostLeasesExpired"], DATA],
+  ["leaveEtcd", ["lastReplica", "unreachable", "halfOfLeasesExpired"], DATA],
   ["leaveEtcd", ["draining", "unreachable", "leaseExpired", "noApi"], "DrainingNode"],
   ["leaveEtcd", ["lastReplica", "otherTicket", "otherDown", "unreachable", "leaseExpired"]],
   ...(["reboot", "repair", "wipe", "leaveEtcd"] as const).flatMap((operation) =>

@@ -75,7 +75,7 @@ export function decideCondition(
   const etcdDownSince = lacksVote ? before.etcdDownSince ?? now : undefined;
   const isEtcdDown = lacksVote && nowMs - instantMs(etcdDownSince) >= ETCD_DOWN_MS;
   const isBroken = live === undefined
-    ? isExpired && others.filter(Boolean).length * 2 <= others.length
+    ? isExpired && others.filter(Boolean).length * 2 < others.length
     : hasFailedChange || live.stage === Stage.MACHINE_STAGE_MAINTENANCE ||
       isFailing && nowMs - instantMs(unreadySince) >= BROKEN_MS;
   const kind = isBroken ? "broken" : live === undefined || isFailing ? "unknown" : "healthy";

@@ -39,6 +39,7 @@ export async function leaveEtcd(
   try {
     await withEtcdMutex(talos, action.etcd.cluster, () => removeMember(talos, action, signal));
   } catch (cause) {
+    if (cause instanceof BlockedError && !(cause.reason.code in EtcdReason)) throw cause;
     const message = `Cannot remove the machine's etcd member (${action.overdue ?? ADVICE})`;
     const reason = action.overdue === undefined
       ? EtcdReason.EtcdQuorumAtRisk(message)

@@ -39,6 +39,7 @@ import {
 } from "../disruption/timers.ts";
 import type { Reason } from "../../base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../disruption/final_check.ts";
+import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -172,7 +173,10 @@ function unlessRefused(outcome: Outcome, { removal: { check: { refusal } } }: Si
 
 /** A provider may destroy a machine that has left, so with health checks only a user gives up. */
 function isResetAbandoned({ facts, removal: { hasChecks, check }, elapsedMs }: Situation): boolean {
-  return elapsedMs > NO_RESET_MS && !hasChecks && !(facts.isConnected && check.refusal);
+  // A disconnected machine never gets its turn. Any other refusal, such as a pause, holds it.
+  const lacksTurn = !facts.isConnected &&
+    check.refusal?.code === DisruptionReason.WaitingForDisruptionBudget.code;
+  return elapsedMs > NO_RESET_MS && !hasChecks && (check.refusal === undefined || lacksTurn);
 }
 
 /** Removes the machine's etcd member before the reset, because it counts toward the quorum. */

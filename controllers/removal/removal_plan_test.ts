@@ -2,7 +2,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { messageOf } from "../../base/reason.ts";
+import { messageOf, type Reason } from "../../base/reason.ts";
 import { Secret } from "../../base/redact.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
@@ -14,6 +14,8 @@ import { planRemoval } from "./removal_plan.ts";
 import type { MachineNode } from "../disruption/machine_node.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { fakeFinalCheck } from "../disruption/testing.ts";
+import { DisruptionReason } from "../../resources/reasons/disruption.ts";
+import { RolloutReason } from "../../resources/reasons/rollout.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const MACHINE = fakeResource(ClusterMachine, ID, {}, { phase: "tearingDown" });
@@ -363,10 +365,14 @@ Deno.test("planRemoval() does not wipe a machine that was unreachable while it w
   strictEqual(decide({ removal: { node: NODE }, facts: away }).next, "drain");
 });
 
-Deno.test("planRemoval() never gives up a machine by a timeout in a cluster with health checks", () => {
+Deno.test("planRemoval() never gives up a machine by a timeout under a lock or with health checks", () => {
   const facts = { isConnected: false, stage: undefined };
   for (const step of ["drain", "reset"]) {
-    strictEqual(decide({ at: [step, 1e6], facts, removal: { node: NODE } }).next, "node");
+    const after = (refusal: Reason) =>
+      decide({ at: [step, 1e6], facts, removal: { node: NODE, check: fakeFinalCheck(refusal) } })
+        .next;
+    strictEqual(after(DisruptionReason.WaitingForDisruptionBudget()), "node");
+    strictEqual(after(RolloutReason.ClusterLocked()), step);
     strictEqual(
       decide({ at: [step, 1e6], facts, removal: { node: NODE, hasChecks: true } }).next,
       step,
