@@ -141,6 +141,8 @@ import { talosUpgradeStatusController } from "./upgrade/talos_upgrade_status.ts"
 import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
 import { clusterCanariesController } from "./verification/cluster_canaries.ts";
 import { configVerificationController } from "./verification/config_verification.ts";
+import { clusterProbeStatusController } from "./verification/probe_status.ts";
+import { rebootVerificationController } from "./verification/reboot_verification.ts";
 import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
 
 /** The external dependencies of the controllers. */
@@ -281,6 +283,8 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     machineSetSlotsController(adapters),
     clusterDisruptionsController(adapters),
     machineDisruptionController(adapters),
+    clusterProbeStatusController(),
+    rebootVerificationController(adapters),
     configVerificationController(adapters),
     healthGateFailureController(adapters),
     appliedPatchesController(adapters.installImages),

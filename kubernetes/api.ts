@@ -15,6 +15,8 @@ import {
   type KubernetesReply,
   SLOW_CALL_MS,
 } from "./caller.ts";
+import { createExec } from "./exec.ts";
+import { type NetworkProbeCalls, networkProbeCalls } from "./network_probe.ts";
 import { type JobCalls, jobCalls } from "./jobs.ts";
 import { type NodeEvidence, type NodeQuery, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
@@ -59,7 +61,8 @@ export type Eviction =
   };
 
 /** All methods except `health` throw a `CodedError`, with `unavailable` on a timeout. */
-export interface KubernetesApi extends JobCalls, NodeMetadataCalls, ProbePodCalls {
+export interface KubernetesApi
+  extends JobCalls, NetworkProbeCalls, NodeMetadataCalls, ProbePodCalls {
   /** Checks whether the API is ready. An API that hangs is reported as not ready within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   /** A node, its Lease, and the mirror pods of the named control plane components. */
@@ -133,6 +136,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     ...jobCalls(caller),
     ...nodeMetadataCalls(caller),
     ...probePodCalls(caller),
+    ...networkProbeCalls(caller, createExec(caller)),
     evict: (target, pod, options) => evict(caller, target, pod, options),
     deleteNode: async (target, node, options) => {
       const path = `/api/v1/nodes/${encodeURIComponent(node)}`;

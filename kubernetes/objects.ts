@@ -49,10 +49,21 @@ export interface KubernetesPod {
   readonly claims: readonly string[];
 }
 
-/** Whether a drain evicts a pod: it is running, and is neither static nor part of a DaemonSet. */
-export function isEvictedByDrain({ phase, owners, isStatic }: KubernetesPod): boolean {
-  const isDone = phase === "Succeeded" || phase === "Failed";
-  return !isDone && !isStatic && !owners.includes("DaemonSet");
+/** The labels of the pods and Services with which the server tests nodes. */
+export const PROBE_LABELS = { "app.kubernetes.io/name": "batuta-probe" } as const;
+
+/** Whether the server has created a pod to test a node. */
+export function isProbePod(
+  { namespace, labels }: Pick<KubernetesPod, "namespace" | "labels">,
+): boolean {
+  return namespace === "kube-system" &&
+    Object.entries(PROBE_LABELS).every(([key, value]) => labels[key] === value);
+}
+
+/** Whether a drain evicts a pod: it is running, and is no static, DaemonSet or probe pod. */
+export function isEvictedByDrain(pod: KubernetesPod): boolean {
+  const isDone = pod.phase === "Succeeded" || pod.phase === "Failed";
+  return !isDone && !pod.isStatic && !pod.owners.includes("DaemonSet") && !isProbePod(pod);
 }
 
 /** An object of unknown shape. */

@@ -7,9 +7,18 @@
  * @module
  */
 
-import { assertSuccess } from "./api_errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
-import { asText, asTree, asTrees, parseTree, type Tree, valueAt } from "./objects.ts";
+import { asText, asTree, asTrees, PROBE_LABELS, type Tree, valueAt } from "./objects.ts";
+import {
+  ANNOTATION_RUN,
+  type Call,
+  callWith,
+  CONTAINER_SECURITY,
+  deleteObject,
+  LABEL_GROUP,
+  NAMESPACE,
+  POD_SPEC,
+} from "./probe_objects.ts";
 import type { KubernetesTarget } from "./target.ts";
 
 /** One test. Without options, the image is on the node and must keep running. */
@@ -24,6 +33,7 @@ export interface ProbeContainer {
 /** One run of a probe pod in `kube-system`. */
 export interface ProbePod {
   readonly name: string;
+  readonly group: string;
   readonly node: string;
   /** Distinguishes this run from other runs with the same name. */
   readonly mark: string;
@@ -53,8 +63,6 @@ export interface ProbePodCalls {
   readNodeAddress(target: KubernetesTarget, node: string, options?: CallOptions): Promise<string>;
 }
 
-const NAMESPACE = "/api/v1/namespaces/kube-system";
-const ANNOTATION_RUN = "batuta.altlinux.org/run";
 /** Ends a pod that the server has abandoned. */
 const DEADLINE_SECONDS = 600;
 const CONNECTION_ATTEMPTS = 3;
@@ -63,73 +71,62 @@ const START_ERRORS = /^(?:Create|Run)Container|^CrashLoop/;
 
 /** Creates the client. */
 export function probePodCalls(caller: Pick<KubernetesCaller, "call">): ProbePodCalls {
-  const callWith =
-    (target: KubernetesTarget, options: CallOptions | undefined) =>
-    async (method: string, path: string, body?: unknown): Promise<Tree | undefined> => {
-      const content = body === undefined
-        ? {}
-        : { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-      const reply = await caller.call(target, { method, target: path, ...content }, options);
-      if (reply.status === (method === "POST" ? 409 : 404)) return undefined;
-      assertSuccess("run a probe pod", target, reply);
-      return parseTree(reply.text);
-    };
-  const deleteProbePod: ProbePodCalls["deleteProbePod"] = async (target, name, options) => {
-    await callWith(target, options)("DELETE", `${NAMESPACE}/pods/${name}?gracePeriodSeconds=0`);
-  };
   return {
-    deleteProbePod,
+    deleteProbePod: (target, name, options) =>
+      deleteObject(callWith(caller, target, options), "pods", name),
     runProbePod: async (target, run, options) => {
-      const call = callWith(target, options);
-      let pod = await call("GET", `${NAMESPACE}/pods/${run.name}`);
-      if (
-        pod !== undefined && valueAt(pod, "metadata", "annotations", ANNOTATION_RUN) !== run.mark
-      ) {
-        await deleteProbePod(target, run.name, options);
-        pod = undefined;
+      const call = callWith(caller, target, options);
+      const pod = await call("GET", `${NAMESPACE}/pods/${run.name}`);
+      if (valueAt(pod, "metadata", "annotations", ANNOTATION_RUN) === run.mark) {
+        return await readResults(call, asTree(pod), run.containers);
       }
-      const isNew = pod === undefined;
-      pod ??= await call("POST", `${NAMESPACE}/pods`, manifestOf(run));
-      const statuses = asTrees(valueAt(pod, "status", "containerStatuses"));
-      const results = run.containers.map((container, at) =>
-        resultOf(container, statuses.find(({ name }) => name === `probe-${at}`) ?? {})
-      );
-      const isOpen = ({ kind }: ContainerResult) => kind === "pending" || kind === "started";
-      if (isNew || !results.some(isOpen)) return results;
-      const uid = asText(valueAt(pod, "metadata", "uid"));
-      const selector = encodeURIComponent(`involvedObject.uid=${uid},type=Warning`);
-      const events = await call("GET", `${NAMESPACE}/events?fieldSelector=${selector}`);
-      return results.map((result, at) =>
-        isOpen(result) ? withCause(result, `probe-${at}`, pod, asTrees(events?.items)) : result
-      );
+      if (pod !== undefined) await deleteObject(call, "pods", run.name);
+      await call("POST", `${NAMESPACE}/pods`, manifestOf(run));
+      return run.containers.map((container) => resultOf(container, {}));
     },
     readNodeAddress: async (target, node, options) => {
       const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
-      const object = await callWith(target, options)("GET", path);
+      const object = await callWith(caller, target, options)("GET", path);
       const addresses = asTrees(valueAt(object, "status", "addresses"));
       return asText(addresses.find(({ type }) => type === "InternalIP")?.address);
     },
   };
 }
 
-function manifestOf({ name, node, mark, containers }: ProbePod): unknown {
+/** The state of each container of a probe pod. */
+export async function readResults(
+  call: Call,
+  pod: Tree,
+  containers: readonly Partial<ProbeContainer>[],
+): Promise<ContainerResult[]> {
+  const statuses = asTrees(valueAt(pod, "status", "containerStatuses"));
+  const results = containers.map((container, at) =>
+    resultOf(container, statuses.find(({ name }) => name === `probe-${at}`) ?? {})
+  );
+  const isOpen = ({ kind }: ContainerResult) => kind === "pending" || kind === "started";
+  if (!results.some(isOpen)) return results;
+  const uid = asText(valueAt(pod, "metadata", "uid"));
+  const selector = encodeURIComponent(`involvedObject.uid=${uid},type=Warning`);
+  const events = await call("GET", `${NAMESPACE}/events?fieldSelector=${selector}`);
+  return results.map((result, at) =>
+    isOpen(result) ? withCause(result, `probe-${at}`, pod, asTrees(events?.items)) : result
+  );
+}
+
+function manifestOf({ name, group, node, mark, containers }: ProbePod): unknown {
   return {
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
       name,
-      labels: { "app.kubernetes.io/name": "batuta-probe" },
+      labels: { ...PROBE_LABELS, [LABEL_GROUP]: group },
       annotations: { [ANNOTATION_RUN]: mark },
     },
     spec: {
+      ...POD_SPEC,
       nodeName: node,
       hostNetwork: true,
-      restartPolicy: "Never",
       activeDeadlineSeconds: DEADLINE_SECONDS,
-      terminationGracePeriodSeconds: 0,
-      automountServiceAccountToken: false,
-      tolerations: [{ operator: "Exists" }],
-      securityContext: { runAsUser: 65_535, runAsNonRoot: true },
       containers: containers.map(({ image, isPulled, connectsTo }, at) => ({
         name: `probe-${at}`,
         image,
@@ -138,13 +135,16 @@ function manifestOf({ name, node, mark, containers }: ProbePod): unknown {
         ...connectsTo && {
           readinessProbe: { tcpSocket: connectsTo, periodSeconds: 1, timeoutSeconds: 3 },
         },
-        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
+        securityContext: CONTAINER_SECURITY,
       })),
     },
   };
 }
 
-function resultOf({ isPulled, connectsTo }: ProbeContainer, status: Tree): ContainerResult {
+function resultOf(
+  { isPulled, connectsTo }: Partial<ProbeContainer>,
+  status: Tree,
+): ContainerResult {
   const { running, waiting, terminated } = asTree(status.state);
   const { reason, message } = asTree(waiting ?? terminated);
   const cause = [asText(reason), asText(message)].filter(Boolean).join(": ");

@@ -32,7 +32,7 @@ const MAX_EVENT = 4 * 1024 * 1024;
 
 /** Reads a collection page by page; `path` ends in `?` or `&`. */
 export async function listObjects(
-  caller: KubernetesCaller,
+  caller: Pick<KubernetesCaller, "call">,
   target: KubernetesTarget,
   path: string,
   options?: CallOptions,

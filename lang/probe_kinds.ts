@@ -3,7 +3,7 @@
 /** The kinds of probes that test a configuration change. @module */
 
 /** The names are stored, and users can skip them. */
-export const PROBE_KINDS = ["dns", "time", "container", "pull", "connect"] as const;
+export const PROBE_KINDS = ["dns", "time", "container", "pull", "connect", "network"] as const;
 
 /** One of {@linkcode PROBE_KINDS}. */
 export type ProbeKind = typeof PROBE_KINDS[number];

@@ -51,7 +51,7 @@ import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade
 import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
 import { RISK_TYPES } from "./risk/catalogue.ts";
-import { ClusterCanaries, ConfigVerification } from "./config/config_verification.ts";
+import { VERIFICATION_TYPES } from "./config/config_verification.ts";
 import { AppliedPatches, ConfigRollback } from "./config/config_rollback.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
@@ -241,8 +241,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   OngoingTask,
   MachineSetAllocation,
   MachineSetSlots,
-  ConfigVerification,
-  ClusterCanaries,
+  ...VERIFICATION_TYPES,
   HealthGateFailure,
   AppliedPatches,
   ConfigRollback,

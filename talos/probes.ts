@@ -27,9 +27,9 @@ export interface ProbeCalls {
   probeDns(target: TalosTarget, host: string, options: Signalled): Promise<string>;
   /** Queries the machine's time servers. One answer is enough. */
   probeTime(target: TalosTarget, options: Signalled): Promise<string>;
-  /** Asks the registry of a repository, or its mirrors, for a tag that does not exist. */
+  /** Asks the registry of a repository, or its mirrors, for a missing tag: any 404 passes. */
   probeRegistry(target: TalosTarget, repository: string, options: Signalled): Promise<string>;
-  /** The names of the images that Kubernetes has pulled, each with its digest. */
+  /** The names of the images that Kubernetes has pulled, with digests, the smallest first. */
   listPodImages(target: TalosTarget, options: Signalled): Promise<string[]>;
 }
 
@@ -80,16 +80,18 @@ export function probeCalls(sessions: Pick<TalosSessions, "open">): ProbeCalls {
       return error === undefined || codeOf(error) === "notFound" ? "" : formatError(error);
     },
     listPodImages: async (target, { signal }) => {
-      const images: string[] = [];
+      const images: { name: string; size: bigint }[] = [];
       const list = sessions.open(target).machine.imageList(
         { namespace: ContainerdNamespace.NS_CRI },
         { signal, timeoutMs: PROBE_MS },
       );
-      for await (const { name, digest } of list) {
+      for await (const { name, digest, size } of list) {
         if (!name.includes("/")) continue;
-        if (images.push(name.includes("@") ? name : `${name}@${digest}`) >= MAX_IMAGES) break;
+        if (
+          images.push({ name: name.includes("@") ? name : `${name}@${digest}`, size }) >= MAX_IMAGES
+        ) break;
       }
-      return images;
+      return images.sort((a, b) => Number(a.size - b.size)).map(({ name }) => name);
     },
   };
 }

@@ -55,6 +55,8 @@ import { LIVE_STATUS } from "../talos/live_status.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { TARGET } from "../talos/target.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
+import { type Admission, withProbes } from "../verification/admission.ts";
+import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
 import { DEMAND_INPUTS, listDemands } from "./demands.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { enter, planDisruption } from "./procedure_plan.ts";
@@ -77,6 +79,7 @@ export interface ProcedurePorts extends HealthPorts {
 
 /** These inputs are read only for a machine that is being disrupted. */
 const DETAILS = {
+  probes: REBOOT_ADMISSION,
   budget: parent(ClusterDisruptions, LABEL_CLUSTER),
   live: LIVE_STATUS,
   condition: unread(group(CONDITION_INPUTS)),
@@ -174,7 +177,8 @@ async function gatherFacts(
     demands.some(({ isSent }) => !isSent);
   return {
     ...inputs,
-    ...await checkReboot(gate, id, inputs, reader, signal),
+    ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
+    baselineWait: details.probes.baselineWait,
     budget: details.budget?.spec,
     settings,
     node,
@@ -193,7 +197,7 @@ async function gatherFacts(
 async function checkReboot(
   gate: HealthGate,
   id: string,
-  { current, request, boot }: Inputs,
+  { current, request, boot, probes }: Inputs & { readonly probes: Admission },
   reader: Reader,
   signal: AbortSignal,
 ) {
@@ -205,7 +209,7 @@ async function checkReboot(
   }
   if (reboot.boot === boot) return {};
   const change = { ...reboot, change: reboot.ticket };
-  return { verdict: await gate.check(id, change, reader, signal) };
+  return { verdict: withProbes(await gate.check(id, change, reader, signal), probes) };
 }
 
 function blockerOf(reason: Reason | undefined): Changes {

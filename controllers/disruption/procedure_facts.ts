@@ -32,6 +32,8 @@ export interface ProcedureFacts extends DemandFacts {
   readonly baseline?: GatedChange["baseline"];
   /** After a requested reboot: the verdict of the health gate. */
   readonly verdict?: Verdict;
+  /** Set while the probes run before the reboot. */
+  readonly baselineWait?: Reason | undefined;
 }
 
 /** A call to Kubernetes or Talos, whose result updates the record. */

@@ -281,6 +281,7 @@ function reboot(situation: Situation): Move {
     if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
     const waiting = RebootInProgress("requesting a reboot");
     if (progress === undefined) {
+      if (situation.baselineWait !== undefined) return { waiting: situation.baselineWait };
       const tolerated = [...situation.failing ?? []];
       const changes = {
         reboot: create(RequestedRebootSchema, {

@@ -46,6 +46,8 @@ import { createSchematicReader } from "../risk/schematic_texts.ts";
 import { slotStateOf } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
+import { withProbes } from "../verification/admission.ts";
+import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
 import { MACHINE_SETTINGS } from "./machine_settings.ts";
 import { rememberedTalos } from "./earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
@@ -65,6 +67,7 @@ import { upgradeTicketOf } from "../disruption/clearance.ts";
 const INPUTS = {
   current: one(MachineUpgrade),
   disruption: one(MachineDisruption),
+  probes: REBOOT_ADMISSION,
   cluster: parent(Cluster, LABEL_CLUSTER),
   settings: MACHINE_SETTINGS,
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
@@ -113,7 +116,8 @@ export function machineUpgradeController(
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;
       const change = gatedChange(inputs);
-      const health = change && await gate.check(id, change, reader, signal);
+      const health = change &&
+        withProbes(await gate.check(id, change, reader, signal), inputs.probes);
       const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
       const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
       if (facts === undefined) return { upgrade: undefined };
@@ -204,6 +208,7 @@ async function gatherFacts(
     isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
     attempt: settings.upgradeAttempt ?? "",
     disruption: inputs.disruption?.spec,
+    baselineWait: inputs.probes.baselineWait,
     hasFailedElsewhere: inputs.rollout?.spec.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
     drainTimeoutMs: settings.drainTimeoutMs,
     isPowerCycle: settings.rebootMode === "powercycle",

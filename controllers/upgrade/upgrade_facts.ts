@@ -49,6 +49,8 @@ export interface UpgradeFacts {
   readonly seen: ReportedImage | undefined;
   /** The health gate's verdict; present only while a new system has to pass it. */
   readonly health: Verdict | undefined;
+  /** Set while the probes run before the reboot. */
+  readonly baselineWait?: Reason | undefined;
   readonly slotState: SlotState;
   /** Set in the steps that install Talos or reboot the machine. */
   readonly check?: FinalCheck | undefined;

@@ -133,7 +133,7 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
   if (!isUp(facts)) return UNREACHABLE;
   const { disruption, nowMs } = facts;
   const ticket = upgradeTicketOf(record);
-  const wait = findDisruptionWait(disruption, ticket);
+  const wait = findDisruptionWait(disruption, ticket) ?? facts.baselineWait;
   if (wait === undefined) return advance(record, "drained", facts);
   const isQueued = disruption?.step === DisruptionStep.QUEUED;
   if (findYield(disruption, ticket) !== undefined || isQueued && facts.hasFailedElsewhere) {

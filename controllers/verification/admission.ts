@@ -16,7 +16,8 @@ import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { nameSettings } from "../../talos/config/effects/warnings.ts";
 import type { Verdict } from "../health/stabilization.ts";
 import { BOOT } from "../talos/target.ts";
-import { hasFailed, progressOf } from "./verification_plan.ts";
+import { progressOf } from "./progress.ts";
+import { hasFailed } from "./results.ts";
 
 /** The state of the test of a machine's desired configuration. */
 export interface Admission {
@@ -54,7 +55,12 @@ export const ADMISSION = derived({
   if (spec.phase === Phase.PASSED) return {};
   const settings = nameSettings(spec.changes.length > 0 ? spec.changes : deferred);
   if (spec.phase === Phase.WAITING_FOR_CANARY) {
-    return { canaryWait: RolloutReason.WaitingForCanary(settings, spec.canary) };
+    const { ChangeFailedOnCanary, WaitingForCanary } = RolloutReason;
+    return {
+      canaryWait: spec.reason === ""
+        ? WaitingForCanary(settings, spec.canary)
+        : ChangeFailedOnCanary(settings, spec.canary, spec.reason),
+    };
   }
   const isPrepared = spec.phase === Phase.VERIFYING &&
     (!spec.reboots || deferred.length === 0 || spec.bootToEnd === facts.boot);
@@ -71,7 +77,9 @@ function unverifiedOf({ reason, probes }: ConfigVerificationSpec): Admission {
 }
 
 function lookupsOf({ probes }: ConfigVerificationSpec): string[] {
-  return probes.filter(({ kind, baseline }) => kind === "dns" && baseline === Result.PASSED)
+  return probes.filter(({ kind, test, baseline }) =>
+    kind === "dns" && test === "" && baseline === Result.PASSED
+  )
     .map(({ target }) => target);
 }
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Tests the configuration changes of a machine that take effect only later: for new containers or
- * connections, or at the next boot. The controller that applies the configuration waits for the
- * result (`admission.ts`).
+ * Tests the configuration changes of a machine with probes. The controller that applies the
+ * configuration waits for the result (`admission.ts`).
  *
  * @module
  */
@@ -36,16 +35,20 @@ import { ClusterCanaries, ConfigVerification } from "../../resources/config/conf
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
-  LABEL_NODE_NAME,
+  LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import {
+  isKubernetesUpgrading,
+  KubernetesRollout,
+} from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
-import { findKubernetesTarget } from "../cluster/kubernetes_target.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
-import { type Check, regressions } from "../health/checks.ts";
+import { type Check, describeFindings, regressions } from "../health/checks.ts";
 import {
   createHealthGate,
   HEALTH_SOURCES,
@@ -55,14 +58,16 @@ import {
 import { CONFIG_RISK_SOURCES, findConfigHold } from "../risk/config/machine_facts.ts";
 import { SLOT_STATE } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
-import { BOOT, findTarget, OTHER_TARGETS, TARGET } from "../talos/target.ts";
-import { isDispensable } from "./deferred.ts";
-import { listProbes, type Outcome, type ProbeNode, type ProbePorts, runProbes } from "./probes.ts";
+import { BOOT } from "../talos/target.ts";
+import { isDispensable, isFirstOfSet } from "./deferred.ts";
+import { listNetworkProbes, untestedNetwork } from "./network_tests.ts";
+import { listProbes } from "./probes.ts";
+import { progressOf } from "./progress.ts";
+import { hasFailed, withoutSkipped } from "./results.ts";
+import { createProbeRunner } from "./runner.ts";
+import { findSubject, type ProbePorts, type ProbeSubject, SUBJECT_SOURCES } from "./subject.ts";
 import {
-  hasFailed,
-  isOpen,
   planVerification,
-  progressOf,
   type VerificationAction,
   type VerificationFacts,
 } from "./verification_plan.ts";
@@ -81,7 +86,19 @@ const INPUTS = {
   slotState: SLOT_STATE,
   live: LIVE_STATUS,
   boot: BOOT,
-  target: quiet(TARGET),
+  failedSha256: derived({ own: one(HealthGateFailure) }, ({ own }) => own?.spec.configSha256),
+  isFirstOfSet: quiet(
+    derived(
+      { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },
+      ({ ofSet }, { metadata }) => isFirstOfSet(metadata.id, ofSet?.spec),
+    ),
+  ),
+  isKubernetesUpgrading: quiet(
+    derived(
+      { rollout: parent(KubernetesRollout, LABEL_CLUSTER) },
+      ({ rollout }) => isKubernetesUpgrading(rollout?.spec),
+    ),
+  ),
   talosVersion: quiet(
     derived({ own: one(MachineStatus) }, ({ own }) => own?.spec.talosVersion ?? ""),
   ),
@@ -91,19 +108,15 @@ const INPUTS = {
   health: HEALTH_SOURCES,
   risks: CONFIG_RISK_SOURCES,
   members: lookup(ClusterMachineStatus),
-  peers: OTHER_TARGETS,
+  subject: SUBJECT_SOURCES,
 };
 
-/** What a probe pod has not shown after this time has failed, in ms. */
-const RUN_MS = 45_000;
-/** How many other control planes connect to a control plane. */
-const MAX_SOURCES = 4;
 /** A machine that keeps failing one of these does not wait for a canary. */
 const VITAL_CHECKS: readonly Check[] = ["kubelet", "etcd", "kube-apiserver-readyz"];
 
 export function configVerificationController(ports: VerificationPorts): Controller {
   const gate = createHealthGate(ports);
-  const runs: Runs = new Map();
+  const runner = createProbeRunner(ports, "config");
   return defineController({
     name: "verification.ConfigVerificationController",
     primary: ClusterMachine,
@@ -111,43 +124,57 @@ export function configVerificationController(ports: VerificationPorts): Controll
     output: ConfigVerification,
     gather: async (machine, reader, options) => {
       const isNeeded = progressOf(options.inputs).isNeeded;
-      if (!isNeeded) runs.delete(machine.metadata.id);
       const health = isNeeded ? await checkHealth(gate, machine, reader, options) : {};
       const holdsSlot = isNeeded && options.inputs.slotState.slot !== undefined;
       return {
         ...health,
         isRefused: isNeeded && !holdsSlot && await isRefused(machine, options.inputs, reader),
-        ...holdsSlot ? await findNodes(machine, options.inputs, reader) : {},
+        isDispensable: holdsSlot && await mayRebootForTest(machine, reader),
+        findSubject: () => findSubject(machine, reader),
         nowMs: ports.clock.nowMs(),
-      } as Gathered;
+      };
     },
     plan: planVerification,
-    act: async (_machine, action, { facts, signal }) => ({
-      probes: await probe(ports, runs, action, facts, signal),
-    }),
-    finalize: ({ metadata }) => Promise.resolve(void runs.delete(metadata.id)),
+    act: async (_machine, action, { facts, signal }) => {
+      const subject = await facts.findSubject();
+      if (action.kind === "cleanUp") return { hasObjects: !await runner.cleanUp(subject, signal) };
+      if (subject === undefined) return {};
+      if (action.kind === "list") {
+        // An earlier test may have left pods that predate another change.
+        const isNew = action.probes.length === 0 && facts.current?.spec.hasObjects;
+        if (isNew) await runner.cleanUp(subject, signal);
+        return {
+          probes: [...action.probes, ...await list(ports, action, facts, { ...subject, signal })],
+        };
+      }
+      return facts.live === undefined ? {} : { probes: await runner.run(action, subject, signal) };
+    },
+    finalize: async ({ metadata }, { facts, signal }) => {
+      if (runner.hasRun(metadata.id)) await runner.cleanUp(await facts.findSubject(), signal);
+    },
   });
 }
-
-type Gathered =
-  & Pick<VerificationFacts, "isBroken" | "isRefused" | "verdict" | "nowMs">
-  & Partial<Awaited<ReturnType<typeof findNodes>>>;
-
-/** The current run of each machine. After a server restart, a run starts again. */
-type Runs = Map<string, { readonly key: string; readonly sinceMs: number }>;
 
 /** Whether the machine is broken, and the verdict of the health gate once it has the change. */
 export async function checkHealth(
   gate: HealthGate,
-  { metadata: { id } }: Member,
+  { metadata: { id, labels } }: Member,
   reader: ReaderOf<typeof INPUTS>,
   { inputs, signal }: GatherOptions<typeof INPUTS>,
-): Promise<Pick<VerificationFacts, "isBroken" | "verdict">> {
+): Promise<Pick<VerificationFacts, "isBroken" | "verdict" | "regression">> {
   const { current, live, slotState: { slot, stoppedSlot } } = inputs;
   const { isApplied, isSettling, sha256 } = progressOf(inputs);
   const { phase, probes = [], configSha256 } = current?.spec ?? {};
-  const isBroken = isSettling && probes.some(hasFailed);
+  const running = inputs.applied?.spec.clusterMachineConfigSha256;
+  const isBroken = isSettling &&
+    (probes.some(hasFailed) || live !== undefined && inputs.failedSha256 === running);
   if (live === undefined) return { isBroken };
+  if (isApplied && phase === Phase.PASSED && inputs.canaries?.spec.watched.includes(id)) {
+    const change = { ...current?.spec.slot, change: `${sha256} passed` };
+    const { findings, isSettled } = await gate.recheck(id, change, reader, signal);
+    const text = describeFindings(findings.filter(({ isInconclusive }) => !isInconclusive));
+    return text === "" ? {} : { regression: { text, isSettled } };
+  }
   if (isApplied) {
     if (phase === Phase.PASSED || !isSettling) return {};
     const change = { ...slot, change: sha256 };
@@ -155,12 +182,28 @@ export async function checkHealth(
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
   const isUnderTest = isSettling || stoppedSlot !== undefined;
-  if (isBroken || isPrepared || !isUnderTest && isTalosReady(live)) return { isBroken };
+  // Talos can be ready without an API server. No healthy control plane gets a slot before that one.
+  const looksHealthy = isTalosReady(live) && !(LABEL_CONTROL_PLANE_ROLE in labels);
+  if (isBroken || isPrepared || !isUnderTest && looksHealthy) return { isBroken };
+  if (stoppedSlot?.baseline !== undefined) {
+    // Outcomes, such as disk pressure, exist only in comparison with the slot's baseline.
+    const { findings } = await gate.assess(
+      id,
+      { ...stoppedSlot, change: "stopped" },
+      reader,
+      signal,
+    );
+    if (findings.some((each) => each.item !== undefined && !each.isInconclusive)) {
+      return { isBroken: true };
+    }
+  }
   const { findings, isSettled } = await gate.baseline(id, reader, signal);
   // A stopped rollout gives slots only to the machines that it broke, so no canary could get one.
   const tolerated = isSettling ? [...slot?.tolerated ?? [], "node"] : stoppedSlot?.tolerated;
   const own = tolerated === undefined ? [] : regressions(findings, tolerated);
-  const isDown = findings.some(({ check }) => VITAL_CHECKS.includes(check));
+  const isDown = findings.some(({ check, isInconclusive }) =>
+    VITAL_CHECKS.includes(check) && !isInconclusive
+  );
   return { isBroken: isSettled && (isDown || own.some(({ check }) => check !== "talos-api")) };
 }
 
@@ -180,82 +223,41 @@ async function isRefused(
   return hold !== undefined && hold.severity !== "progress";
 }
 
-/** The machine's node, and the ready machines that connect to it in its probes. */
-async function findNodes(
-  { metadata: { id, labels } }: Member,
-  { target, current }: FactsOf<typeof INPUTS>,
+async function mayRebootForTest(
+  { metadata }: Member,
   reader: ReaderOf<typeof INPUTS>,
-) {
-  const cluster = labels[LABEL_CLUSTER] ?? "";
-  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  const list = (more: Record<string, string>) =>
-    reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster, ...more } });
-  const controlPlanes = await list({ [LABEL_CONTROL_PLANE_ROLE]: "" });
-  const workers = isControlPlane
-    ? (await list({})).filter(({ metadata }) => !(LABEL_CONTROL_PLANE_ROLE in metadata.labels))
-    : [];
-  const ready = (statuses: typeof controlPlanes, count: number) =>
-    statuses.filter(({ metadata, spec }) => spec.ready && metadata.id !== id).slice(0, count);
-  const sources =
-    current?.spec.probes.some(({ kind }) => kind === "connect" || kind === "container")
-      ? [...ready(controlPlanes, isControlPlane ? MAX_SOURCES : 1), ...ready(workers, 1)]
-      : [];
-  const peers: ProbeNode[] = [];
-  for (const { metadata } of sources) {
-    const machine = await reader.find(Machine, metadata.id);
-    if (machine === undefined) continue;
-    peers.push({
-      name: metadata.labels[LABEL_NODE_NAME] ?? "",
-      target: await findTarget(machine, reader),
-      isControlPlane: LABEL_CONTROL_PLANE_ROLE in metadata.labels,
-    });
-  }
-  const name = (await reader.find(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ??
-    "";
-  return {
-    node: target && { name, target, isControlPlane },
-    sources: peers,
-    cluster: await findKubernetesTarget(cluster, reader),
-    isDispensable: isDispensable(isControlPlane, controlPlanes),
+): Promise<boolean> {
+  const labels = {
+    [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "",
+    [LABEL_CONTROL_PLANE_ROLE]: "",
   };
+  return !(LABEL_CONTROL_PLANE_ROLE in metadata.labels) ||
+    isDispensable(true, await reader.list(ClusterMachineStatus, { labels }));
 }
 
-/** Performs an action, and returns all probes with their new results. */
-async function probe(
-  ports: VerificationPorts,
-  runs: Runs,
-  action: VerificationAction,
-  facts: FactsOf<typeof INPUTS> & Gathered,
-  signal: AbortSignal,
+/** The new probes of a change. It does not wait for pods that the node is known not to start. */
+async function list(
+  ports: ProbePorts,
+  { kinds, baseline }: Extract<VerificationAction, { kind: "list" }>,
+  { config, slotState, maintenance }: FactsOf<typeof INPUTS>,
+  subject: ProbeSubject & { readonly signal: AbortSignal },
 ): Promise<Probe[]> {
-  const { node, sources: peers = [], cluster, nowMs } = facts;
-  if (node === undefined) return [...action.probes];
-  if (action.kind === "list") {
-    const documents = documentsOf(new TextDecoder().decode(facts.config?.spec.data)) ?? [];
-    const added = await listProbes(ports, action.kinds, documents, { node, signal });
-    return [...action.probes, ...added.map((each) => ({ ...each, baseline: action.baseline }))];
-  }
-  if (facts.live === undefined) return [...action.probes];
-  const [id, key] = [node.target.machineId, `${action.kind} ${action.run}`];
-  const { sinceMs = nowMs } = runs.get(id)?.key === key ? runs.get(id) ?? {} : {};
-  runs.set(id, { key, sinceMs });
-  const isBaseline = action.kind === "baseline";
-  const due = (each: Probe) => isBaseline ? each.baseline === Result.PENDING : isOpen(each);
-  const subject = { node, peers, cluster, signal, isOverdue: Math.abs(nowMs - sinceMs) >= RUN_MS };
-  const outcomes = await runProbes(ports, action.probes.filter(due), {
-    ...subject,
-    mark: `${key} ${sinceMs}`,
-  });
-  // Other machines may become ready within the run.
-  const isPending = ({ result }: Outcome) =>
-    result === Result.PENDING || result === Result.UNKNOWN && !isBaseline && !subject.isOverdue;
-  if (!outcomes.values().some(isPending)) runs.delete(id);
-  return action.probes.map((each) => {
-    const outcome = outcomes.get(each);
-    if (outcome === undefined || isPending(outcome)) return each;
-    if (!isBaseline) return { ...each, ...outcome };
-    // What could not run before the change is tolerated like a failure.
-    const baseline = outcome.result === Result.PASSED ? Result.PASSED : Result.FAILED;
-    return { ...each, baseline, message: outcome.message };
-  });
+  const { tolerated = [] } = slotState.slot ?? {};
+  const isSilent = baseline === Result.PENDING && tolerated.includes("node-lease");
+  const desired = documentsOf(new TextDecoder().decode(config?.spec.data)) ?? [];
+  const onHost = await listProbes(
+    ports,
+    kinds.filter((kind) => kind !== "container" || !isSilent),
+    desired,
+    subject,
+  );
+  const inPods = !kinds.includes("network")
+    ? []
+    : baseline === Result.UNKNOWN || isSilent || tolerated.includes("node")
+    ? [untestedNetwork("the node was not ready before the change")]
+    : await listNetworkProbes(ports, subject, subject.signal);
+  return withoutSkipped(
+    [...onHost.map((probe) => ({ ...probe, baseline })), ...inPods],
+    maintenance?.spec.skippedProbes,
+  );
 }

@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Lists and runs the probes of a machine. They download no image but the sandbox image.
- *
- * @module
- */
+/** Lists and runs the probes of a machine that need no pod network. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../base/errors.ts";
-import type { ContainerResult, ProbeContainer, ProbePodCalls } from "../../kubernetes/probe_pod.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { codeOf } from "../../base/errors.ts";
+import type { ContainerResult, ProbeContainer } from "../../kubernetes/probe_pod.ts";
 import { canonicalAddress } from "../../lang/ip.ts";
 import {
   type Probe,
@@ -21,41 +16,12 @@ import type { ProbeKind } from "../../lang/probe_kinds.ts";
 import { settingsOf } from "../../talos/config/kubernetes_components.ts";
 import { hasMirror } from "../../talos/config/site.ts";
 import type { ProbeCalls } from "../../talos/probes.ts";
-import type { TalosTarget } from "../../talos/target.ts";
 import { hashOf } from "./deferred.ts";
+import { innermost, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";
+import type { ProbeNode, ProbePorts, ProbeRun } from "./subject.ts";
 
-/** The calls of the probes. */
-export interface ProbePorts {
-  readonly talos: ProbeCalls;
-  readonly kubernetes: ProbePodCalls;
-}
-
-/** A machine that can run a probe pod. */
-export interface ProbeNode {
-  readonly name: string;
-  readonly target: TalosTarget;
-  readonly isControlPlane: boolean;
-}
-
-/** The machine under test. */
-export interface ProbeSubject {
-  readonly node: ProbeNode;
-  /** Ready machines of the cluster, which connect to it. */
-  readonly peers: readonly ProbeNode[];
-  readonly cluster: KubernetesTarget | undefined;
-  /** Distinguishes this run's pods from those of earlier runs. */
-  readonly mark: string;
-  /** The run has taken too long, so what has not passed has failed. */
-  readonly isOverdue: boolean;
-  readonly signal: AbortSignal;
-}
-
-/** The result of a probe. */
-export interface Outcome {
-  readonly result: Result;
-  readonly message: string;
-}
-
+/** What a probe pod has not shown after this time has failed, in ms. */
+const RUN_MS = 45_000;
 const MAX_REGISTRIES = 6;
 /** A repository of each common registry. Most registries deny access to one that does not exist. */
 const PUBLIC_REPOSITORIES = [
@@ -64,37 +30,32 @@ const PUBLIC_REPOSITORIES = [
   "ghcr.io/siderolabs/kubelet",
   "quay.io/prometheus/busybox",
 ];
-const MAX_CAUSE_LENGTH = 220;
 const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
 const SANDBOX_IMAGE = /\/pause[:@]/;
-const PENDING: Outcome = { result: Result.PENDING, message: "" };
-const PASSED: Outcome = { result: Result.PASSED, message: "" };
 
 /** The probes of some kinds, for a machine with this desired configuration. */
 export async function listProbes(
   { talos }: ProbePorts,
   kinds: readonly ProbeKind[],
   documents: readonly ConfigDocument[],
-  { node, signal }: Pick<ProbeSubject, "node" | "signal">,
+  run: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
 ): Promise<Probe[]> {
+  const { node, peers } = run;
   const { sideroLinkApiUrl = "", apiServerPort } = configFacts(documents);
   const joinHost = URL.parse(sideroLinkApiUrl)?.hostname ?? "";
   const isName = joinHost !== "" &&
     canonicalAddress(joinHost.replace(/^\[|\]$/g, "")) === undefined;
-  const images = kinds.includes("pull") ? await listImages(talos, node, signal) : [];
-  const kubelet = repositoryOf(settingsOf(documents, "kubelet").image);
-  const used = [...onePerRegistry(images), ...kubelet === "" ? [] : [kubelet]];
-  // The first machine tests the change for the others, which may use registries that it does not.
-  const mirrored = PUBLIC_REPOSITORIES.filter((each) =>
-    hasMirror(documents, registryOf(each)) && !used.map(registryOf).includes(registryOf(each))
-  );
+  const pulls = kinds.includes("pull") ? await listPulls(talos, documents, run) : [];
   const ports = (list: number[], isFromWorker = false) =>
-    list.map((port) => ({ target: String(port), isFromWorker }));
+    peers.some((peer) => peer.isControlPlane !== isFromWorker)
+      ? list.map((port) => ({ target: String(port), isFromWorker }))
+      : [];
   const targets: Record<ProbeKind, readonly { target?: string; isFromWorker?: boolean }[]> = {
     dns: [{}, ...isName ? [{ target: joinHost }] : []],
     time: [{}],
     container: [{}],
-    pull: [...used, ...mirrored].map((target) => ({ target })),
+    network: [],
+    pull: pulls.map((target) => ({ target })),
     connect: node.isControlPlane
       ? [
         ...ports([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
@@ -105,6 +66,31 @@ export async function listProbes(
   return kinds.flatMap((kind) =>
     targets[kind].map((fields) => create(ProbeSchema, { kind, ...fields }))
   );
+}
+
+/**
+ * A mirror with a wrong path answers 404 to everything, so only an image that exists tests it. The
+ * first machine tests the change for the others, which may use registries that it does not.
+ */
+async function listPulls(
+  talos: ProbeCalls,
+  desired: readonly ConfigDocument[],
+  { node, peers, documents, signal }: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
+): Promise<string[]> {
+  const isMirrored = (image: string): boolean =>
+    hasMirror(desired, registryOf(image)) || hasMirror(desired, "*");
+  const [own = [], ...others] = await Promise.all(
+    [node, ...peers].map((each) => listImages(talos, each, signal)),
+  );
+  const { image: kubelet } = settingsOf(documents, "kubelet");
+  const used = [
+    ...onePerRegistry([...own, ...others.flat().filter(isMirrored)]),
+    ...kubelet === "" ? [] : [repositoryOf(kubelet), ...[kubelet].filter(isMirrored)],
+  ];
+  const unused = PUBLIC_REPOSITORIES.filter((each) =>
+    hasMirror(desired, registryOf(each)) && !used.map(registryOf).includes(registryOf(each))
+  );
+  return [...used, ...unused];
 }
 
 function registryOf(image: string): string {
@@ -136,11 +122,13 @@ function listImages(talos: ProbeCalls, { target }: ProbeNode, signal: AbortSigna
 export async function runProbes(
   ports: ProbePorts,
   probes: readonly Probe[],
-  subject: ProbeSubject,
+  subject: ProbeRun,
 ): Promise<Map<Probe, Outcome>> {
   const { node, peers, signal } = subject;
   const sourcesOf = ({ kind, isFromWorker }: Probe): readonly ProbeNode[] =>
-    kind !== "connect" ? [node] : peers.filter((peer) => peer.isControlPlane !== isFromWorker);
+    kind !== "connect" ? [node] : peers.filter((peer) => peer.isControlPlane !== isFromWorker)
+      // Each etcd member must reach a control plane.
+      .slice(0, node.isControlPlane && !isFromWorker ? undefined : 1);
   const inPods = probes.filter(needsPod);
   const sources = [...new Set(inPods.flatMap(sourcesOf))];
   const [direct, byPod] = await Promise.all([
@@ -170,9 +158,10 @@ export async function runProbes(
   return new Map([...direct, ...outcomes]);
 }
 
-/** Talos itself asks for a repository without a digest, such as the kubelet's. */
+/** Talos itself asks for a repository without a tag or digest, such as the kubelet's. */
 function needsPod({ kind, target }: Probe): boolean {
-  return kind === "container" || kind === "connect" || kind === "pull" && target.includes("@");
+  return kind === "container" || kind === "connect" ||
+    kind === "pull" && target !== repositoryOf(target);
 }
 
 /** The outcome of a probe from several machines. At least one of them must have run it. */
@@ -186,7 +175,7 @@ function worstOf(outcomes: readonly Outcome[]): Outcome {
 async function callTalos(
   talos: ProbeCalls,
   probe: Probe,
-  { node: { target }, signal }: ProbeSubject,
+  { node: { target }, signal }: ProbeRun,
 ): Promise<Outcome> {
   const call = probe.kind === "dns"
     ? talos.probeDns(target, probe.target, { signal })
@@ -201,7 +190,7 @@ async function runPod(
   { talos, kubernetes }: ProbePorts,
   source: ProbeNode,
   probes: readonly Probe[],
-  { node, peers, cluster, mark, isOverdue, signal }: ProbeSubject,
+  { node, peers, cluster, group, mark, startedMs, elapsedMs, signal }: ProbeRun,
 ): Promise<Map<Probe, Outcome>> {
   const run = async (): Promise<readonly ContainerResult[] | string> => {
     if (cluster === undefined || source.name === "") return "the machine has no node";
@@ -217,8 +206,14 @@ async function runPod(
         ...kind === "connect" && { connectsTo: { host, port: Number(target) } },
       }
     );
-    const ownMark = hashOf(JSON.stringify([mark, containers]));
-    const pod = { name: podName(node, source), node: source.name, mark: ownMark, containers };
+    const ownMark = hashOf(JSON.stringify([mark, startedMs, containers]));
+    const pod = {
+      name: podName(node, source),
+      group,
+      node: source.name,
+      mark: ownMark,
+      containers,
+    };
     return await kubernetes.runProbePod(cluster, pod, { signal });
   };
   const results = await run().catch((error) => {
@@ -232,7 +227,7 @@ async function runPod(
       ? { kind: "failed", message: results }
       : results[at] ?? {};
     if (kind === "passed") return [probe, PASSED];
-    const isFinal = kind === "failed" || kind === "unconnected" || isOverdue;
+    const isFinal = kind === "failed" || kind === "unconnected" || elapsedMs >= RUN_MS;
     // A pod that does not start on another node says nothing about this one.
     const failure = source !== node && (kind === "pending" || kind === "failed")
       ? Result.UNKNOWN
@@ -268,17 +263,4 @@ function describe({ kind, target }: Probe, cause: string): string {
     connect: `port ${target}`,
   }[kind];
   return `${subject}: ${innermost(cause)}`;
-}
-
-/** The kubelet and containerd wrap an error many times, so the end of a long text has the cause. */
-function innermost(error: string): string {
-  // Each attempt has a new sandbox ID, which would make the same failure look like a new one.
-  const cause = error.replaceAll(/\b[0-9a-f]{64}\b/g, "...");
-  if (cause.length <= MAX_CAUSE_LENGTH) return cause;
-  return cause.slice(-MAX_CAUSE_LENGTH).replace(/^.{0,120}?: /s, "");
-}
-
-function messageOf(error: unknown, signal: AbortSignal): string {
-  if (signal.aborted || codeOf(error) === undefined) throw error;
-  return formatError(error);
 }

@@ -5,14 +5,23 @@ import { create } from "@bufbuild/protobuf";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { Probe_Result as Result, ProbeSchema } from "../../proto/gen/batuta/verification_pb.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
-import { listProbes, type ProbeNode, type ProbePorts, runProbes } from "./probes.ts";
+import { listProbes, runProbes } from "./probes.ts";
+import type { ProbeNode, ProbePorts } from "./subject.ts";
 
 const KUBELET = "ghcr.io/siderolabs/kubelet";
 const MAIN =
   `version: v1alpha1\nmachine:\n  type: worker\n  kubelet: {image: "${KUBELET}:v1.34.0"}\n`;
 
-async function pullTargets(config: string, images: string[]): Promise<string[]> {
-  const ports = { talos: { listPodImages: () => Promise.resolve(images) } };
+async function pullTargets(
+  config: string,
+  images: string[],
+  ofPeer: string[] = [],
+): Promise<string[]> {
+  const ports = {
+    talos: {
+      listPodImages: (asked: unknown) => Promise.resolve(asked === target ? images : ofPeer),
+    },
+  };
   const target = { machineId: "1", address: "fdae::2", boot: "first" };
   const probes = await listProbes(
     ports as unknown as ProbePorts,
@@ -20,6 +29,8 @@ async function pullTargets(config: string, images: string[]): Promise<string[]> 
     documentsOf(config) ?? [],
     {
       node: { name: "worker", target, isControlPlane: false },
+      peers: [{ name: "peer", target: { ...target }, isControlPlane: true }],
+      documents: documentsOf(MAIN) ?? [],
       signal: new AbortController().signal,
     },
   );
@@ -42,6 +53,20 @@ Deno.test("listProbes() tests a mirror from which the machine has pulled nothing
     ]);
   }
   deepStrictEqual(await pullTargets(MAIN, []), [KUBELET]);
+});
+
+Deno.test("listProbes() tests a mirror with images that exist, because a wrong path answers 404", async () => {
+  const mirror = (name: string) =>
+    `${MAIN}  registries: {mirrors: {"${name}": {endpoints: ["http://127.0.0.1:9/wrong"]}}}\n`;
+  const ofPeer = ["a.example/app:1@sha256:1", "b.example/app:1@sha256:2"];
+  deepStrictEqual(await pullTargets(mirror("a.example"), [], ofPeer), [
+    "a.example/app@sha256:1",
+    KUBELET,
+  ]);
+  deepStrictEqual(await pullTargets(mirror("ghcr.io"), [], ofPeer), [
+    KUBELET,
+    `${KUBELET}:v1.34.0`,
+  ]);
 });
 
 Deno.test("runProbes() starts a container on a node that has run no pod yet", async () => {
@@ -70,7 +95,14 @@ Deno.test("runProbes() starts a container on a node that has run no pod yet", as
     peers: [nodeOf("control-plane")],
     cluster: {} as KubernetesTarget,
     mark: "1",
-    isOverdue: false,
+    group: "g",
+    others: new Map(),
+    documents: [],
+    image: "",
+    isDrained: false,
+    isBaseline: true,
+    startedMs: 0,
+    elapsedMs: 0,
     signal: new AbortController().signal,
   });
   deepStrictEqual(pods, [["worker", [{ image: "registry.k8s.io/pause:3.10" }]]]);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Decides the next step in the test of a configuration change that takes effect later.
+ * Decides the next step in the test of a configuration change.
  *
  * The probes run before the change and after it. They stay required through further changes, so a
  * revert needs no new baseline and must repair what the change broke.
@@ -9,7 +9,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import type { Plan, Write } from "../../cosi/plan.ts";
 import type { Resource, SpecOf } from "../../cosi/resource.ts";
@@ -22,8 +21,7 @@ import {
   Probe_Result as Result,
 } from "../../proto/gen/batuta/verification_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { TrialStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type {
   ClusterCanaries,
   ConfigVerification,
@@ -31,29 +29,29 @@ import type {
 import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../resources/maintenance/hold.ts";
-import {
-  needsCanaryReboot,
-  readSettings,
-  type SettingChange,
-} from "../../talos/config/effects/settings.ts";
+import { needsCanaryReboot, type SettingChange } from "../../talos/config/effects/settings.ts";
 import type { ProbeKind } from "../../lang/probe_kinds.ts";
-import { redactedText } from "../config/apply/config_text.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
-import { findDeferred, hashOf, keyOf, openChanges } from "./deferred.ts";
+import { hashOf, keyOf, openChanges, overlaps, probeKindsOf } from "./deferred.ts";
+import { type Progress, progressOf, type VerificationInputs } from "./progress.ts";
+import {
+  describeFailure,
+  describeOpen,
+  isOpen,
+  isSkipped,
+  lacksBaseline,
+  reopen,
+  withoutSkipped,
+} from "./results.ts";
+import { nextRunMs, PROBE_POLL_MS, type ProbeAction } from "./runner.ts";
 
 type Spec = SpecOf<typeof ConfigVerification>;
 type Member = Resource<typeof ClusterMachine>;
-
-/** The stored inputs of the plan. */
-export interface VerificationInputs {
-  readonly config: Resource<typeof ClusterMachineConfig> | undefined;
-  readonly applied: Resource<typeof ClusterMachineConfigStatus> | undefined;
-  readonly current: Resource<typeof ConfigVerification> | undefined;
-}
+type VerificationPlan = Plan<typeof ConfigVerification, VerificationAction>;
 
 /** The inputs of the plan of a machine that has something to verify. */
 export interface VerificationFacts extends VerificationInputs {
@@ -73,10 +71,16 @@ export interface VerificationFacts extends VerificationInputs {
   readonly isRefused?: boolean;
   /** The result of the health checks, once the machine has the configuration. */
   readonly verdict?: Verdict | undefined;
+  /** The health checks that a canary fails after it has passed. */
+  readonly regression?: { readonly text: string; readonly isSettled: boolean } | undefined;
+  /** The hash of the configuration with which the machine has failed the health gate. */
+  readonly failedSha256?: string | undefined;
+  readonly isFirstOfSet?: boolean;
+  readonly isKubernetesUpgrading?: boolean;
   readonly nowMs: number;
 }
 
-/** Lists the probes of some kinds, or runs probes and stores their results in one field. */
+/** Lists the probes of some kinds, runs probes, or deletes their pods and Services. */
 export type VerificationAction =
   | {
     readonly kind: "list";
@@ -84,64 +88,47 @@ export type VerificationAction =
     readonly probes: readonly Probe[];
     readonly baseline: Result;
   }
-  | {
-    readonly kind: "baseline" | "result";
-    readonly probes: readonly Probe[];
-    readonly run: string;
-  };
+  | ProbeAction
+  | { readonly kind: "cleanUp" };
 
 /** The ranks of machines as a canary, above those of machines that have no slot. */
-export const Rank = { BestWithoutSlot: 16, HoldsSlot: 17, FailsWithSlot: 18 } as const;
+export const Rank = {
+  MayChangeNow: 9,
+  BestWithoutSlot: 16,
+  HoldsSlot: 17,
+  FailsWithSlot: 18,
+} as const;
 
 /** The interval at which a machine is checked that waits for another, or has failed, in ms. */
 const SLOW_POLL_MS = 5_000;
 
-const SHA256 = new WeakMap<Uint8Array, string>();
-
-function sha256Of(data: Uint8Array): string {
-  const hash = SHA256.get(data) ?? createHash("sha256").update(data).digest("hex");
-  SHA256.set(data, hash);
-  return hash;
+/** Plans the ConfigVerification of a machine. Probe pods never outlive the need for them. */
+export function planVerification(machine: Member, facts: VerificationFacts): VerificationPlan {
+  const plan = planTest(machine, facts);
+  const stored = facts.current?.spec;
+  if (!stored?.hasObjects || plan.kind === "wait") return plan;
+  const cleanUp = { action: { kind: "cleanUp" }, retryAfterMs: SLOW_POLL_MS } as const;
+  if (plan.kind === "destroy") {
+    const spec = create(ConfigVerificationSpecSchema, { phase: Phase.PASSED, hasObjects: true });
+    return { ...write(machine, spec), ...cleanUp };
+  }
+  return plan.action !== undefined || plan.spec.probes?.length ? plan : { ...plan, ...cleanUp };
 }
 
-/** Where a machine is in a change. */
-export function progressOf({ config, applied, current }: VerificationInputs) {
-  const { clusterMachineConfigSha256: running = "", redactedCurrentMachineConfig: text = "" } =
-    applied?.spec ?? {};
-  const data = config?.spec.data ?? new Uint8Array();
-  // Without a valid configuration, the machine keeps the one that it has.
-  const sha256 = data.length === 0 || running === "" ? running : sha256Of(data);
-  const deferred = sha256 === running ? [] : findDeferred(data, text);
-  const isSettling = Boolean(applied?.spec.gate);
-  return {
-    sha256,
-    deferred,
-    desiredText: () => sha256 === running ? text : redactedText(data),
-    isSettling,
-    isApplied: sha256 === running && !applied?.spec.applyingSha256,
-    isNeeded: running !== "" && (deferred.length > 0 || current !== undefined),
-  };
-}
-
-type Progress = ReturnType<typeof progressOf>;
-
-/** Plans the ConfigVerification of a machine. */
-export function planVerification(
-  machine: Member,
-  facts: VerificationFacts,
-): Plan<typeof ConfigVerification, VerificationAction> {
+function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
   const progress = progressOf(facts);
   const { sha256, deferred, isApplied, isSettling, isNeeded } = progress;
   const stored = facts.current?.spec;
-  const isCanary = facts.canaries?.spec.canaries.some((each) =>
-    each.machine === machine.metadata.id
-  );
   if (isNeeded && stored?.phase === Phase.PASSED && deferred.length === 0) {
+    const spec = { ...stored, configSha256: sha256, regression: "" };
+    if (facts.canaries?.spec.watched.includes(machine.metadata.id)) {
+      return watch(machine, spec, facts);
+    }
     // The record stays until the rollout and the other machines have seen the result.
-    if (isSettling || isCanary) return write(machine, { ...stored, configSha256: sha256 });
+    if (isSettling || isCanary(machine, facts)) return write(machine, spec);
   }
   if (!isNeeded || deferred.length === 0 && (!isSettling || stored?.phase === Phase.PASSED)) {
-    return { kind: "destroy", reason: "no change takes effect later" };
+    return { kind: "destroy", reason: "no change needs a test" };
   }
   // A baseline is valid only under the slot in which it was taken.
   const isStarted = stored !== undefined && stored.phase !== Phase.PASSED &&
@@ -156,9 +143,12 @@ export function planVerification(
     configSha256: sha256,
     canaryRank: rankOf(machine, facts),
     canary: "",
+    hasObjects: stored?.hasObjects === true,
+    hasFailed: hasFailedWith(progress, facts),
+    regression: "",
     ...!isSame && {
       changes: mergeChanges(earlier.changes, progress, facts),
-      probes: earlier.probes.map((probe) => ({ ...probe, result: Result.PENDING })),
+      probes: earlier.probes.map(reopen),
       reboots: false,
       bootToEnd: isRebootDropped ? "" : earlier.bootToEnd,
     },
@@ -171,20 +161,33 @@ export function planVerification(
   });
 }
 
+function isCanary({ metadata: { id } }: Member, { canaries }: VerificationFacts): boolean {
+  return canaries?.spec.canaries.some(({ machine }) => machine === id) === true;
+}
+
+/** A user may lock a broken machine before the health gate has declared its failure. */
+function hasFailedWith({ sha256, isApplied }: Progress, facts: VerificationFacts): boolean {
+  const { trial, applyingSha256 } = facts.applied?.spec ?? {};
+  return isApplied
+    ? facts.failedSha256 === sha256 || facts.slotState.machineLock !== undefined
+    : trial?.step === TrialStep.UNDONE && applyingSha256 === sha256;
+}
+
 /** The changes since the last configuration that passed. A reverted one keeps its old value for the next. */
 function mergeChanges(
   earlier: readonly DeferredChange[],
-  { deferred, desiredText }: Progress,
+  progress: Progress,
   facts: VerificationFacts,
 ): DeferredChange[] {
-  const added = deferred.flatMap((change) => {
+  const added = progress.deferred.flatMap((change) => {
     const needsReboot = isTestedByReboot(change, facts);
     if (!needsReboot && kindsOf([change], facts).length === 0) return [];
     const [before, after] = [hashOf(change.before), hashOf(change.after)];
-    return create(DeferredChangeSchema, { id: change.id, before, after, needsReboot });
+    const isOrdered = change.effect.isVersion === true && facts.isKubernetesUpgrading === true;
+    return create(DeferredChangeSchema, { id: change.id, before, after, needsReboot, isOrdered });
   });
   if (earlier.length === 0) return added;
-  const desired = readSettings(desiredText());
+  const desired = progress.desired();
   return [
     ...earlier.map((change) => ({ ...change, after: hashOf(desired.get(change.id)?.value ?? "") })),
     ...added.filter(({ id }) => !earlier.some((change) => change.id === id)),
@@ -196,15 +199,12 @@ function isTestedByReboot(change: SettingChange, facts: VerificationFacts): bool
 }
 
 function kindsOf(changes: readonly SettingChange[], facts: VerificationFacts): ProbeKind[] {
-  return [...new Set(changes.flatMap(({ effect }) => effect.probes ?? []))]
-    .filter((kind) => !isSkipped(kind, facts));
+  return probeKindsOf(changes).filter((kind) =>
+    !isSkipped(kind, facts.maintenance?.spec.skippedProbes)
+  );
 }
 
-function isSkipped(kind: string, { maintenance }: VerificationFacts): boolean {
-  return maintenance?.spec.skippedProbes.includes(kind) === true;
-}
-
-/** In order of weight: it may change now, its set has a free slot, it is ready, it is a worker. */
+/** In order of weight: it may change now, it is a worker, its set has a free slot, it is ready. */
 function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts): number {
   const { slotState: { slot, others, machineLock }, live, maintenance, nowMs } = facts;
   if (machineLock !== undefined) return 0;
@@ -212,9 +212,9 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   if (live === undefined || facts.isRefused) return 0;
   const merits = [
     findMachineHold(maintenance?.spec, id, nowMs) === undefined,
+    !(LABEL_CONTROL_PLANE_ROLE in labels),
     others.length === 0,
     isTalosReady(live),
-    !(LABEL_CONTROL_PLANE_ROLE in labels),
   ];
   return 1 + merits.reduce((sum, merit) => 2 * sum + Number(merit), 0);
 }
@@ -228,20 +228,18 @@ function prepare(
     readonly deferred: readonly SettingChange[];
     readonly isListed: boolean;
   },
-): Plan<typeof ConfigVerification, VerificationAction> {
+): VerificationPlan {
   const { id, labels } = machine.metadata;
   const { canaries = [], passed = [] } = facts.canaries?.spec ?? {};
   const own = canaries.find((each) => each.machine === id)?.changes ?? [];
-  const untested = openChanges(spec).filter((change) => !passed.includes(keyOf(change)));
+  const untested = openChanges(spec).filter((change) =>
+    !change.isOrdered && !passed.includes(keyOf(change))
+  );
   const isReady = isListed && spec.phase === Phase.VERIFYING;
-  if (!isReady && !facts.isBroken && untested.some((change) => !own.includes(keyOf(change)))) {
-    const keys = untested.map(keyOf);
-    const { machine: canary = "" } = canaries.find((each) =>
-      each.machine !== id && each.changes.some((key) =>
-        keys.includes(key)
-      )
-    ) ?? {};
-    const waiting = write(machine, { ...spec, phase: Phase.WAITING_FOR_CANARY, canary });
+  const wait = !isReady && !facts.isBroken &&
+    findCanaryWait(machine, spec, untested.map(keyOf).filter((key) => !own.includes(key)), facts);
+  if (wait) {
+    const waiting = write(machine, { ...spec, ...wait, phase: Phase.WAITING_FOR_CANARY });
     return { ...waiting, retryAfterMs: SLOW_POLL_MS };
   }
   if (facts.slotState.slot === undefined) {
@@ -249,21 +247,30 @@ function prepare(
     return { ...waiting, retryAfterMs: SLOW_POLL_MS };
   }
   if (!isListed) {
-    // After a canary, workers need only the lookups that try mode waits for.
-    const isFollower = untested.length === 0 && !(LABEL_CONTROL_PLANE_ROLE in labels);
+    // After the first of their set, workers need only the lookups that try mode waits for.
+    const isFollower = untested.length === 0 && !facts.isFirstOfSet &&
+      !(LABEL_CONTROL_PLANE_ROLE in labels);
     const kinds = kindsOf(deferred, facts).filter((kind) =>
-      (!isFollower || kind === "dns") && !spec.probes.some((probe) => probe.kind === kind)
+      (!isFollower || kind === "dns") &&
+      !spec.probes.some((probe) => (probe.test ? "network" : probe.kind) === kind)
     );
     const baseline = facts.isBroken ? Result.UNKNOWN : Result.PENDING;
+    const hasObjects = spec.hasObjects || kinds.some((kind) => kind !== "dns" && kind !== "time");
+    if (kinds.length > 0) {
+      return {
+        ...write(machine, { ...spec, phase: Phase.BASELINE, hasObjects, reason: "" }),
+        action: { kind: "list", kinds, probes: spec.probes, baseline },
+        retryAfterMs: 0,
+      };
+    }
+  }
+  if (spec.probes.some(lacksBaseline)) {
+    const action = { kind: "baseline", probes: spec.probes, run: spec.configSha256 } as const;
     return {
       ...write(machine, { ...spec, phase: Phase.BASELINE }),
-      action: { kind: "list", kinds, probes: spec.probes, baseline },
-      retryAfterMs: 0,
+      action,
+      retryAfterMs: PROBE_POLL_MS,
     };
-  }
-  if (spec.probes.some(({ baseline }) => baseline === Result.PENDING)) {
-    const action = { kind: "baseline", probes: spec.probes, run: spec.configSha256 } as const;
-    return { ...write(machine, spec), action, retryAfterMs: HEALTH_POLL_MS };
   }
   // A broken canary has not waited until it was also selected for its new changes.
   const isOwn = (change: DeferredChange) =>
@@ -279,26 +286,65 @@ function prepare(
   return write(machine, { ...spec, phase: Phase.VERIFYING, reboots, bootToEnd });
 }
 
+/** The machine to wait for, and its failure if it has one. `untested` lacks the own grant. */
+function findCanaryWait(
+  { metadata: { id, labels } }: Member,
+  spec: Spec,
+  untested: readonly string[],
+  facts: VerificationFacts,
+): Pick<Spec, "canary" | "reason"> | undefined {
+  const { canaries = [], failed = [] } = facts.canaries?.spec ?? {};
+  const keys = openChanges(spec).map(keyOf);
+  const failures = failed.filter(({ machine, changes }) =>
+    machine !== id && overlaps(changes, keys)
+  );
+  const canary = canaries.find(({ machine, changes }) =>
+    machine !== id && overlaps(changes, untested)
+  );
+  // A canary in the health gate reports its failure itself.
+  if (
+    canary !== undefined &&
+    failures.every((each) => each.machine === canary.machine || !each.regression)
+  ) {
+    return { canary: canary.machine, reason: "" };
+  }
+  const broken = failures.find(({ regression }) => regression !== "");
+  if (broken !== undefined) return { canary: broken.machine, reason: broken.regression };
+  if (untested.length === 0) return undefined;
+  const [earlier] = LABEL_CONTROL_PLANE_ROLE in labels ? failures : [];
+  return earlier === undefined ? { canary: "", reason: "" } : {
+    canary: earlier.machine,
+    reason: "a control plane gets it only after another machine has passed",
+  };
+}
+
 /** The steps after the configuration is applied. The health checks show that Talos has acted on it. */
 function verify(
   machine: Member,
   before: Spec,
   facts: VerificationFacts,
-): Plan<typeof ConfigVerification, VerificationAction> {
+): VerificationPlan {
   const { boot, verdict, live, applied } = facts;
-  const probes = before.probes.filter(({ kind, baseline }) =>
-    !isSkipped(kind, facts) && baseline !== Result.PENDING
-  );
-  const spec = { ...before, phase: Phase.VERIFYING, probes };
+  const probes = withoutSkipped(before.probes, facts.maintenance?.spec.skippedProbes).filter((
+    probe,
+  ) => !lacksBaseline(probe));
+  const failure = describeFailure(probes);
+  const regression = live === undefined || facts.slotState.machineLock ? "" : failure;
+  const hasFailed = before.hasFailed || failure !== "";
+  const spec = { ...before, phase: Phase.VERIFYING, probes, regression, hasFailed };
   const pending = (reason: string, retryAfterMs = HEALTH_POLL_MS) => ({
     ...write(machine, { ...spec, reason }),
     retryAfterMs,
   });
-  const passed = write(machine, { ...spec, phase: Phase.PASSED, reason: "" });
-  const isCanary = facts.canaries?.spec.canaries.some((each) =>
-    each.machine === machine.metadata.id
-  );
-  if (probes.length === 0 && spec.bootToEnd === "" && !isCanary) return passed;
+  const slot = isCanary(machine, facts) ? facts.slotState.slot : undefined;
+  const passed = write(machine, {
+    ...spec,
+    phase: Phase.PASSED,
+    reason: "",
+    hasFailed: false,
+    slot,
+  });
+  if (probes.length === 0 && spec.bootToEnd === "" && !isCanary(machine, facts)) return passed;
   if (live === undefined) return pending("the Talos API is unreachable", SLOW_POLL_MS);
   // After a restore, the machine may run another configuration than its status says.
   const { restoreHold } = facts.slotState;
@@ -307,27 +353,31 @@ function verify(
     return pending("the machine has not rebooted yet");
   }
   if (!verdict?.isPassed) return pending(verdict?.reason ?? "the machine has not been checked yet");
-  const open = probes.filter(isOpen);
-  if (open.length === 0) return passed;
-  const failed = open.find(({ result }) => result === Result.FAILED);
+  if (!probes.some(isOpen)) return passed;
   return {
-    ...pending(
-      failed === undefined ? "the probes are running" : `probe "${failed.kind}": ${failed.message}`,
-      failed === undefined ? HEALTH_POLL_MS : SLOW_POLL_MS,
-    ),
+    ...pending(describeOpen(probes), nextRunMs(probes)),
     action: { kind: "result", probes, run: `${spec.configSha256} ${boot}` },
   };
 }
 
-/** Whether a probe must run, or run again, after the change. */
-export function isOpen({ baseline, result }: Probe): boolean {
-  return baseline !== Result.FAILED &&
-    (result === Result.PENDING || result === Result.FAILED && baseline === Result.PASSED);
-}
-
-/** Whether a change has broken a probe. The message stays until the probe runs again. */
-export function hasFailed({ baseline, result, message }: Probe): boolean {
-  return baseline === Result.PASSED && result !== Result.UNKNOWN && message !== "";
+/** Checks a canary that has passed, while other machines still wait for its changes. */
+function watch(machine: Member, spec: Spec, facts: VerificationFacts): VerificationPlan {
+  const { live, slotState, regression: found, maintenance, boot } = facts;
+  if (live === undefined || slotState.machineLock !== undefined) return write(machine, spec);
+  const probes = withoutSkipped(spec.probes, maintenance?.spec.skippedProbes);
+  const failure = describeFailure(probes);
+  const regression = failure || (found?.text ?? "");
+  return {
+    ...write(machine, {
+      ...spec,
+      probes,
+      regression,
+      hasFailed: failure !== "" || found?.isSettled === true,
+    }),
+    ...found === undefined &&
+      { action: { kind: "watch", probes, run: `${spec.configSha256} ${boot}` } },
+    retryAfterMs: found === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
+  };
 }
 
 function write({ metadata }: Member, spec: Spec): Write<typeof ConfigVerification, never> {

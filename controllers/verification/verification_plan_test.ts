@@ -21,7 +21,8 @@ import { planCanaries } from "./cluster_canaries.ts";
 import { keyOf, openChanges } from "./deferred.ts";
 import { planVerification, Rank, type VerificationFacts } from "./verification_plan.ts";
 
-const BASE = "version: v1alpha1\nmachine: {type: worker}\n";
+const BASE =
+  'version: v1alpha1\nmachine: {type: worker}\ncluster: {controlPlane: {endpoint: "https://a.example"}}\n';
 const withDocument = (fields: string) => `${BASE}---\n{apiVersion: v1alpha1, kind: ${fields}}\n`;
 const MIRROR = withDocument(
   'RegistryMirrorConfig, name: a.example, endpoints: [{url: "http://b"}]',
@@ -73,14 +74,23 @@ function startMachine(more: Partial<VerificationFacts> = {}) {
       if (plan.kind !== "write") return current = undefined;
       const { action } = plan;
       if (action !== undefined) actions.push(action.kind);
-      const probes = action === undefined
+      const probes = action === undefined || action.kind === "cleanUp"
         ? plan.spec.probes ?? []
         : action.kind === "list"
         ? [...action.probes, ...action.kinds.map((kind) => ({ kind, baseline: action.baseline }))]
-        : action.probes.map((probe) => ({ ...probe, [action.kind]: results[action.kind] }));
+        : action.probes.map((probe) => ({
+          ...probe,
+          [action.kind]: {
+            baseline: Result.PASSED,
+            result: Result.PASSED,
+            watch: Result.PASSED,
+            ...results,
+          }[action.kind],
+        }));
       current = fakeResource(ConfigVerification, "m", {
         ...create(ConfigVerification.schema, plan.spec),
         probes: create(ConfigVerification.schema, { probes }).probes,
+        ...action?.kind === "cleanUp" && { hasObjects: false },
       });
     }
     return current?.spec;
@@ -88,8 +98,56 @@ function startMachine(more: Partial<VerificationFacts> = {}) {
   return { settle, actions };
 }
 
-Deno.test("a change without a deferred effect needs no verification", () => {
-  strictEqual(startMachine().settle(BASE, withDocument("SysctlConfig, params: {a: b}")), undefined);
+Deno.test("every change is tested with pods, unless it is inert", () => {
+  const kindsOf = (fields: string) =>
+    startMachine().settle(BASE, withDocument(fields))?.probes.map(({ kind }) => kind);
+  deepStrictEqual(kindsOf("SysctlConfig, params: {a: b}"), ["container", "network"]);
+  deepStrictEqual(kindsOf("KubeNodeConfig, labels: {a: b}"), undefined);
+});
+
+Deno.test("after the canary, only the first worker of a set is probed", () => {
+  const passed = startMachine().settle(BASE, MIRROR)?.changes.map(keyOf) ?? [];
+  const canaries = fakeResource(ClusterCanaries, "c", { passed });
+  const counts = [true, false].map((isFirstOfSet) =>
+    startMachine({ canaries, isFirstOfSet }).settle(BASE, MIRROR)?.probes.length
+  );
+  deepStrictEqual(counts, [3, 0]);
+});
+
+Deno.test("an image waits for a canary, except in a Kubernetes upgrade", () => {
+  const canaries = fakeResource(ClusterCanaries, "c", {});
+  const phases = [false, true].map((isKubernetesUpgrading) =>
+    startMachine({ canaries, isKubernetesUpgrading }).settle(
+      BASE,
+      withDocument("KubeletConfig, image: a:v1.35.0"),
+    )?.phase
+  );
+  deepStrictEqual(phases, [Phase.WAITING_FOR_CANARY, Phase.VERIFYING]);
+});
+
+Deno.test("a canary that breaks after it has passed holds the other machines", () => {
+  const more: { -readonly [K in keyof VerificationFacts]?: VerificationFacts[K] } = {};
+  const { settle, actions } = startMachine(more);
+  const changes = settle(BASE, MIRROR)?.changes.map(keyOf) ?? [];
+  settle(MIRROR, MIRROR);
+  more.canaries = fakeResource(ClusterCanaries, "c", { watched: ["m"] });
+  deepStrictEqual([settle(MIRROR, MIRROR)?.regression, actions.at(-1)], ["", "watch"]);
+  more.regression = { text: "disk pressure", isSettled: false };
+  const { regression = "" } = settle(MIRROR, MIRROR) ?? {};
+  const canaries = fakeResource(ClusterCanaries, "c", {
+    passed: changes,
+    failed: [{ machine: "first", changes, regression }],
+  });
+  const { phase, reason } = startMachine({ canaries }).settle(BASE, MIRROR) ?? {};
+  deepStrictEqual([phase, reason], [Phase.WAITING_FOR_CANARY, "disk pressure"]);
+});
+
+Deno.test("the probe pods are deleted before the record is", () => {
+  const more: { applied?: undefined } = {};
+  const { settle, actions } = startMachine(more);
+  settle(BASE, MIRROR);
+  more.applied = undefined;
+  deepStrictEqual([settle(BASE, BASE), actions.at(-1)], [undefined, "cleanUp"]);
 });
 
 Deno.test("only a probe that passed before the change can stop the rollout", () => {
@@ -111,9 +169,7 @@ Deno.test("a revert takes no new baseline, and must repair the probe", () => {
   settle(MIRROR, MIRROR, { result: Result.FAILED });
   actions.length = 0;
   const spec = settle(MIRROR, BASE);
-  deepStrictEqual([spec?.phase, spec && openChanges(spec), actions], [Phase.VERIFYING, [], [
-    "list",
-  ]]);
+  deepStrictEqual([spec?.phase, spec && openChanges(spec), actions], [Phase.VERIFYING, [], []]);
   strictEqual(settle(BASE, BASE, { result: Result.FAILED })?.phase, Phase.VERIFYING);
   strictEqual(settle(BASE, BASE, { result: Result.PASSED })?.phase, Phase.PASSED);
 });
@@ -164,6 +220,7 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
   const plan = (first: Spec, granted: string[]) => {
     const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
     const result = planCanaries({
+      members: [],
       verifications: [
         fakeResource(ConfigVerification, "c", {
           ...create(ConfigVerification.schema, first),

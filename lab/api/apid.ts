@@ -21,7 +21,7 @@ import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from ".
 import { freezable } from "./api_hang.ts";
 import { type ApidMode, type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable, type ServingNetwork } from "../network/direct.ts";
-import { blocksServer } from "../network/firewall.ts";
+import { blocksServer } from "../network/server_access.ts";
 import type { MachineApi } from "../world.ts";
 import { findTarget, withForwarding } from "./forwarding.ts";
 import { clusterService } from "./cluster_service.ts";

@@ -47,7 +47,7 @@ import { isRecentTalos } from "../versions.ts";
 import { provisionVolumes, publishSystemDisk } from "../resources/volumes.ts";
 import { untilAny } from "../signal.ts";
 import { pullAgain } from "../images/workload_images.ts";
-import type { PodHost } from "../kubernetes/bare_pods.ts";
+import type { PodHost } from "../kubernetes/pod_network.ts";
 import { sandboxError } from "../kubernetes/containerd.ts";
 import { admits } from "../network/firewall.ts";
 import type { ClusterPeer, ClusterWorld } from "../world.ts";
@@ -241,6 +241,8 @@ async function registerPeer(boot: Boot, { machines, pods }: ClusterWorld): Promi
     admits: (source, port) => admits(documents(), source, port),
   };
   const host: PodHost = {
+    address: peer.address,
+    documents,
     nodeName: () => boot.kubernetes.kubelet?.spec.nodeName,
     sandboxError: () => sandboxError(documents()),
     pull: (image) => pullAgain(boot, image),

@@ -8,7 +8,7 @@ import { issueApiServerCertificate } from "../../talos/config/secrets/certificat
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import type { Boot } from "../boot/boot.ts";
 import { directNetwork, type ServingNetwork } from "../network/direct.ts";
-import { blocksServer } from "../network/firewall.ts";
+import { blocksServer } from "../network/server_access.ts";
 import { countCall } from "../machine_core.ts";
 import { untilAny } from "../signal.ts";
 import { REAL_MS, scaled } from "../boot/timing.ts";
@@ -37,6 +37,7 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     const isCurrent = (): boolean => hasEtcd() && trustOf(boot) === trusted;
     // The real processes take long to start, so they outlive a restart of the pod.
     await using real = await cluster.real?.join({
+      network: cluster.pods.bare.network,
       authority: authorityOf(boot),
       trusted,
       certificate: await apiServerCertificate(boot),

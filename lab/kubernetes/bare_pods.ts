@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Emulates pods in `kube-system` that a client binds to a node: the sandbox, the image pulls and TCP
- * readiness probes. No program runs.
+ * Emulates pods in `kube-system` that a client binds to a node: the sandbox, the image pulls, TCP
+ * readiness probes and the Services in front of them. No program runs.
  *
  * @module
  */
@@ -12,23 +12,16 @@ import {
   asTree,
   asTrees,
   parseTree,
+  readLabels,
   type Tree,
   valueAt,
 } from "../../kubernetes/objects.ts";
 import { failure, json, type KubernetesReply, type KubernetesRequest } from "./messages.ts";
+import { type PodHost, PodNetwork } from "./pod_network.ts";
 
-const PODS = /^\/api\/v1\/namespaces\/kube-system\/pods(?:\/([a-z0-9.-]+))?$/;
+const OBJECTS =
+  /^\/api\/v1\/namespaces\/kube-system\/(pods|services)(?:\/([a-z0-9.-]+)(\/exec)?)?$/;
 const EVENTS = "/api/v1/namespaces/kube-system/events";
-
-/** A running machine, as the pods on its node use it. */
-export interface PodHost {
-  /** Absent while the kubelet does not run. */
-  nodeName(): string | undefined;
-  sandboxError(): string | undefined;
-  /** Asks the registry for an image, and returns the error, if any. */
-  pull(image: string): Promise<string | undefined>;
-  connects(address: string, port: number): boolean;
-}
 
 interface BarePod {
   readonly uid: string;
@@ -40,40 +33,85 @@ interface BarePod {
 
 /** The pods by name. */
 export class BarePodTable {
-  readonly hosts = new Set<PodHost>();
+  readonly network = new PodNetwork();
+  readonly hosts = this.network.hosts;
+  /** A fault for tests: an admission policy refuses every new pod with this message. */
+  refusal: string | undefined;
   readonly #pods = new Map<string, BarePod>();
+  readonly #services = new Map<string, Tree>();
+  #serviceCount = 0;
 
+  /** The number of pods and Services. */
   get size(): number {
-    return this.#pods.size;
+    return this.#pods.size + this.#services.size;
   }
 
   /** Answers a request about these pods or their events; `undefined` for any other. */
-  answer({ method, path, query, body }: KubernetesRequest): KubernetesReply | undefined {
+  answer(request: KubernetesRequest): KubernetesReply | undefined {
+    const { method, path, query, body } = request;
     const selector = query.get("fieldSelector") ?? "";
     if (method === "GET" && path === EVENTS && selector.includes("involvedObject.uid=")) {
       return this.#events(selector);
     }
-    const [isPods, name] = PODS.exec(path) ?? [];
-    if (isPods === undefined) return undefined;
+    const [, plural, name, isExec] = OBJECTS.exec(path) ?? [];
+    if (plural === undefined) return undefined;
+    const [key = "", value] = query.get("labelSelector")?.split("=") ?? [];
+    if (method === "GET" && name === undefined && key === "app.kubernetes.io/name") {
+      const all = plural === "pods"
+        ? this.#pods.values().map((pod) => this.#render(pod))
+        : this.#services.values();
+      return json(200, { items: [...all.filter((each) => readLabels(each)[key] === value)] });
+    }
+    if (plural === "services") return this.#answerService(request, name);
     if (name === undefined) return method === "POST" ? this.#create(parseTree(body)) : undefined;
     const pod = this.#pods.get(name);
     if (pod === undefined) return undefined;
-    if (method === "DELETE") this.#pods.delete(name);
-    return json(200, this.#render(pod));
+    if (isExec) return this.#exec(pod, query.getAll("command"));
+    if (method !== "DELETE") return json(200, this.#render(pod));
+    this.#pods.delete(name);
+    this.network.sandboxes.delete(pod.uid);
+    return json(200, pod.object);
+  }
+
+  /** The body of the reply is the command's output, which `server.ts` sends over a WebSocket. */
+  #exec(pod: BarePod, command: readonly string[]): KubernetesReply {
+    const body = this.#hostOf(pod) &&
+      this.network.exec(pod.uid, command, [...this.#services.values()]);
+    return body === undefined
+      ? failure(500, "InternalError", "the emulated container cannot run this command")
+      : { status: 101, contentType: "text/plain", body };
+  }
+
+  #answerService({ method, body }: KubernetesRequest, name = ""): KubernetesReply | undefined {
+    if (method === "DELETE" && this.#services.delete(name)) return json(200, {});
+    if (method !== "POST") return undefined;
+    const object = parseTree(body);
+    const [id, spec] = [asText(valueAt(object, "metadata", "name")), asTree(object.spec)];
+    if (this.#services.has(id)) {
+      return failure(409, "AlreadyExists", `services "${id}" already exists`);
+    }
+    const count = this.#serviceCount++ % 2_048;
+    const ports = asTrees(spec.ports).map((port) =>
+      spec.type === "NodePort" ? { ...port, nodePort: 30_000 + count } : port
+    );
+    this.#services.set(id, {
+      ...object,
+      spec: { ...spec, ports, clusterIP: `10.97.${count >> 8}.${count % 256}` },
+    });
+    return json(201, this.#services.get(id));
   }
 
   #create(object: Tree): KubernetesReply {
     const name = asText(valueAt(object, "metadata", "name"));
     if (this.#pods.has(name)) return failure(409, "AlreadyExists", `pods "${name}" already exists`);
+    if (this.refusal !== undefined) return failure(403, "Forbidden", this.refusal);
     const pod = { uid: crypto.randomUUID(), object, failedProbes: 0 };
     this.#pods.set(name, pod);
     return json(201, this.#render(pod));
   }
 
   #hostOf({ object }: BarePod): PodHost | undefined {
-    return this.hosts.values().find((host) =>
-      host.nodeName() === valueAt(object, "spec", "nodeName")
-    );
+    return this.network.hostOf(object);
   }
 
   #events(selector: string): KubernetesReply {
@@ -107,6 +145,12 @@ export class BarePodTable {
     const { uid, object } = pod;
     const host = this.#hostOf(pod);
     const containers = asTrees(valueAt(object, "spec", "containers"));
+    const sandbox = this.network.sandboxes.get(uid);
+    // After a reboot, the kubelet finds the containers gone.
+    const isLost = host !== undefined && sandbox !== undefined && sandbox.host !== host;
+    if (isLost) {
+      pod.states?.fill({ terminated: { reason: "Unknown", exitCode: 255, containerID: uid } });
+    }
     const containerStatuses = containers.map((container, at) => {
       const state = pod.states?.[at] ?? { waiting: { reason: "ContainerCreating" } };
       return {
@@ -116,11 +160,12 @@ export class BarePodTable {
       };
     });
     if (pod.states === undefined && host !== undefined && host.sandboxError() === undefined) {
+      this.network.attach(uid, object);
       const states: Tree[] = pod.states = [];
       containers.forEach((each, at) => void start(host, each).then((state) => states[at] = state));
     }
     const metadata = { ...asTree(object.metadata), namespace: "kube-system", uid };
-    return { ...object, metadata, status: { containerStatuses } };
+    return { ...object, metadata, status: { containerStatuses, podIP: sandbox?.address } };
   }
 }
 
@@ -134,8 +179,8 @@ async function start(host: PodHost, { image, imagePullPolicy, command }: Tree): 
   const message = imagePullPolicy === "Always" ? await host.pull(asText(image)) : undefined;
   if (message !== undefined) return { waiting: { reason: "ErrImagePull", message } };
   const containerID = `containerd://${crypto.randomUUID()}`;
-  // The emulated images contain only their entry point.
-  return command === undefined
+  // The emulated images contain only their entry point and Perl.
+  return command === undefined || [command].flat()[0] === "perl"
     ? { running: {} }
     : { terminated: { reason: "StartError", exitCode: 128, containerID } };
 }

@@ -7,6 +7,7 @@ import { isIssuedBy } from "../../rpc/stream/client_certificate.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { wrapTlsServer } from "../../rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
+import { answerExec } from "./exec_socket.ts";
 import { serveHttp } from "./http.ts";
 import { answerKubernetes, type KubernetesState } from "./api.ts";
 import { failure, type KubernetesUser } from "./messages.ts";
@@ -41,7 +42,7 @@ export async function serveKubernetes(
         return failure(403, "Forbidden", `User "${user.name}" cannot impersonate resource "users"`);
       }
       const groups = headers.get("impersonate-group")?.split("\n") ?? [];
-      return answerKubernetes({
+      const reply = answerKubernetes({
         method,
         path,
         query: new URLSearchParams(query),
@@ -49,6 +50,7 @@ export async function serveKubernetes(
         wantsTable: headers.get("accept")?.includes("as=Table") ?? false,
         body,
       }, state);
+      return reply.status === 101 ? answerExec(headers, String(reply.body)) : reply;
     });
   } catch {
     // The TLS layer has already reported a failed handshake to the client.

@@ -7,34 +7,22 @@
  * @module
  */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
 import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
 import { subnetContains } from "../../lang/ip.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
-import type { Boot } from "../boot/boot.ts";
-import type { ServingNetwork } from "./direct.ts";
 
-/** Whether the firewall drops a new connection of the server on this network. */
-export function blocksServer(
-  { tunnel, config }: Boot,
-  network: ServingNetwork,
-  port: number,
-): boolean {
-  return tunnel?.isOverGrpc === true && tunnel.net === network &&
-    !admits(config?.documents ?? [], SERVER_TUNNEL_ADDRESS, port);
-}
-
-/** Whether a machine with this configuration accepts a new TCP connection. */
+/** Whether a machine with this configuration accepts a new connection. */
 export function admits(
   documents: readonly ConfigDocument[],
   source: string,
   port: number,
+  protocol: "tcp" | "udp" = "tcp",
 ): boolean {
   const isBlocking = documents.some(({ kind, value }) =>
     kind === "NetworkDefaultActionConfig" && value.ingress === "block"
   );
   const matches = documents
-    .filter(({ kind, value }) => kind === "NetworkRuleConfig" && selects(value, port))
+    .filter(({ kind, value }) => kind === "NetworkRuleConfig" && selects(value, port, protocol))
     .map(({ value }) => {
       const listed = (field: string) =>
         asTrees(value.ingress).some((rule) => subnetContains(asText(rule[field]), source));
@@ -44,9 +32,9 @@ export function admits(
   return isBlocking ? matches.includes(true) : !matches.includes(false);
 }
 
-function selects(rule: Tree, port: number): boolean {
+function selects(rule: Tree, port: number, protocol: string): boolean {
   const ports = valueAt(rule, "portSelector", "ports");
-  return valueAt(rule, "portSelector", "protocol") === "tcp" && Array.isArray(ports) &&
+  return valueAt(rule, "portSelector", "protocol") === protocol && Array.isArray(ports) &&
     ports.some((range) => {
       const [low = 0, high = low] = String(range).split("-").map(Number);
       return low <= port && port <= high;

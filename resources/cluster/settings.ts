@@ -168,6 +168,16 @@ export const SETTINGS = {
     ],
     read: msUpToDay,
   },
+  probeImage: {
+    key: "batuta.altlinux.org/probe-image",
+    description:
+      "an image with Perl for the pods that test the pod network; the kubelet's by default.",
+    syntax: [
+      "an image such as registry.example.org/debian:13-slim",
+      (text) => /^(?:[a-zA-Z\d][\w.:/@-]{0,399})?$/.test(text.trim()) && !text.includes("//"),
+    ],
+    read: (text) => text?.trim() || undefined,
+  },
   maxUnavailable: {
     key: "batuta.altlinux.org/max-unavailable",
     description: "its disruption budget: how many machines may be down at once, or `unlimited`.",

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The resources with which a rollout tests changes that take effect later. @module */
+/** The resources with which a rollout tests changes on one machine first. @module */
 
 import { defineResource } from "../../cosi/resource.ts";
 import {
   ClusterCanariesSpecSchema,
+  ClusterProbeStatusSpecSchema,
   ConfigVerificationSpecSchema,
+  RebootVerificationSpecSchema,
 } from "../../proto/gen/batuta/verification_pb.ts";
 import { OF_CLUSTER, OF_MACHINE } from "../permissions.ts";
 
 /**
  * The probes and the canary reboot that test a machine's configuration change; the ID is the
- * machine's UUID. It exists only during a change that takes effect later.
+ * machine's UUID. It exists only during a change.
  */
 export const ConfigVerification = defineResource({
   type: "ConfigVerifications.batuta.altlinux.org",
@@ -32,3 +34,31 @@ export const ClusterCanaries = defineResource({
   permissions: { ...OF_CLUSTER, read: "Operator" },
   access: "readOnly",
 });
+
+/** The probes that test a machine's Talos upgrade or requested reboot; the ID is its UUID. */
+export const RebootVerification = defineResource({
+  type: "RebootVerifications.batuta.altlinux.org",
+  namespace: "default",
+  schema: RebootVerificationSpecSchema,
+  writer: "controller",
+  permissions: OF_MACHINE,
+  access: "readOnly",
+});
+
+/** What the latest probes could not test; the ID is the cluster's name. Absent if they all ran. */
+export const ClusterProbeStatus = defineResource({
+  type: "ClusterProbeStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: ClusterProbeStatusSpecSchema,
+  writer: "controller",
+  permissions: OF_CLUSTER,
+  access: "readOnly",
+});
+
+/** The types of this file, for the catalogue. */
+export const VERIFICATION_TYPES = [
+  ConfigVerification,
+  ClusterCanaries,
+  RebootVerification,
+  ClusterProbeStatus,
+] as const;

@@ -64,15 +64,29 @@ export const RolloutReason = defineReasons({
         canary === "" ? "a canary" : `the canary ${canary}`
       } to test the change of ${settings}`,
     description:
-      "The change takes effect only for new containers or connections, or at the next boot. One " +
-      "machine of the cluster tests it first.",
+      "One machine of the cluster tests a configuration change before the others get it.",
     nextStep: "Batuta continues when the canary has passed the health gate and its probes.",
+  },
+  ChangeFailedOnCanary: {
+    severity: "blocked",
+    message: (settings: string, canary: string, cause: string) =>
+      `the change of ${settings} has failed on ${canary}: ${cause}`,
+    description: "A change has broken another machine, so this machine does not get it.",
+    nextStep: "Fix or revert the change. If it was not the cause, repair that machine, or revert " +
+      "the change and apply it again.",
+  },
+  WaitingForRebootBaseline: {
+    severity: "progress",
+    message: "running the probes before the reboot",
+    description:
+      "Pods test a node before an upgrade or a reboot, and must pass the same tests afterwards.",
+    nextStep: "Batuta continues within three minutes, whatever the probes find.",
   },
   WaitingForProbeBaseline: {
     severity: "progress",
     message: (settings: string) => `running the probes before the change of ${settings}`,
     description: "Probes run before a change too, because only those that passed must pass again.",
-    nextStep: "Batuta applies the change within a minute, whatever the probes find.",
+    nextStep: "Batuta applies the change within three minutes, whatever the probes find.",
   },
   HealthGatePending: {
     severity: "progress",

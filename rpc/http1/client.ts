@@ -82,7 +82,9 @@ export function openHttpConnection(stream: ByteStream, host: string): HttpConnec
       const sent = Object.entries({ host, ...headers, ...length }).flat().concat(fields);
       await writeAll(stream, formatHead(`${method} ${target} HTTP/1.1`, sent));
       if (bytes !== undefined) await writeAll(stream, bytes);
-      const head = await readReplyHead(reader, method).catch(rethrowAsUnavailable);
+      const head = await readReplyHead(reader, method, "upgrade" in headers).catch(
+        rethrowAsUnavailable,
+      );
       const names = head.fields.filter((_, at) => at % 2 === 0);
       const received = new Map(names.map((name) => [name, findField(head.fields, name) ?? ""]));
       return { status: head.status, headers: received, body: bodyOf(head) };
@@ -106,7 +108,11 @@ export async function readText({ body }: HttpResponse, maxBytes: number): Promis
   return text + decoder.decode();
 }
 
-async function readReplyHead(reader: FrameReader, method: string): Promise<ReplyHead> {
+async function readReplyHead(
+  reader: FrameReader,
+  method: string,
+  isUpgrade: boolean,
+): Promise<ReplyHead> {
   for (;;) {
     const text = await readHead(reader, MAX_HEAD_BYTES);
     if (text === undefined) {
@@ -117,6 +123,8 @@ async function readReplyHead(reader: FrameReader, method: string): Promise<Reply
     }
     const head = parseReplyHead(text, method);
     if (head.fields.length > 2 * MAX_HEADERS) throw malformed("it has too many headers");
+    // The body of an accepted upgrade is all that the server sends in the new protocol.
+    if (head.status === 101 && isUpgrade) return { ...head, framing: "close", keepAlive: false };
     if (head.status === 101) throw malformed("it switches protocols without an upgrade request");
     // Skip informational (1xx) responses.
     if (head.status >= 200) return head;

@@ -27,7 +27,14 @@ const BAD_PATCHES = [
     /^probe "pull": cannot pull registry.k8s.io\/pause: .*dial tcp/,
   ],
   [`TimeSyncConfig, ntp: {servers: [${DEAD}]}`, /^probe "time": no time server answers/],
-  ["NetworkDefaultActionConfig, ingress: block", /^probe "connect": port \d+: .*i\/o timeout/],
+  [
+    "NetworkRuleConfig, name: kubelet, portSelector: {protocol: tcp, ports: [10250]}, ingress: [{subnet: 203.0.113.1/32}]",
+    /^probe "connect": port \d+: .*i\/o timeout/,
+  ],
+  [
+    'SysctlConfig, params: {net.ipv4.ip_forward: "0"}',
+    /^probe "network": a running pod cannot reach/,
+  ],
 ] as const;
 
 Deno.test("a change that takes effect later is tested on one machine of the cluster", async (t) => {

@@ -2,6 +2,7 @@
 
 /** A server with one cluster of emulated machines, for the tests of the health gate. @module */
 
+import { instantMs } from "../../cosi/resource.ts";
 import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
@@ -13,6 +14,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -20,12 +22,15 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 
 export const DEADLINE_MS = 180_000;
 /** The name of the cluster. */
 export const CLUSTER = "one";
+/** A healthy machine of the lab passes the health gate in less time. */
+const STOPPED_MS = 10_000;
 const ROLES = { "control-planes": LABEL_CONTROL_PLANE_ROLE, "workers": LABEL_WORKER_ROLE };
 
 type SetName = keyof typeof ROLES;
@@ -78,13 +83,19 @@ export async function startEmptyCluster(
         },
       }),
     revert: (id: string) => removeResource(state, ConfigPatch, id),
-    /** Waits until the set reports an unhealthy machine, and returns the report. */
+    /** Waits until the set's canary stays unhealthy, and returns its UUID and what it reports. */
     stopped: async (set: SetName, finding: RegExp) => {
       let reason = "";
       await within(DEADLINE_MS, `the rollout of the ${set} reports ${finding}`, async () => {
-        reason = (await findResource(state, MachineSetSlots, `${CLUSTER}-${set}`))?.spec.reason ??
-          "";
-        return /is unhealthy after/.test(reason) && finding.test(reason);
+        const [slot] =
+          (await findResource(state, MachineSetSlots, `${CLUSTER}-${set}`))?.spec.slots ?? [];
+        if (slot === undefined || Date.now() - instantMs(slot.since) < STOPPED_MS) return false;
+        const wait = (await listResources(state, ControllerWait)).find(({ spec }) =>
+          spec.itemId === slot.machine && spec.code.startsWith("HealthGate")
+        );
+        const verification = await findResource(state, ConfigVerification, slot.machine);
+        reason = `${slot.machine}: ${wait?.spec.reason}; ${verification?.spec.reason}`;
+        return wait !== undefined && finding.test(reason);
       });
       return reason;
     },

@@ -56,7 +56,7 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
       await site.stopped("workers", /kubelet is not/),
     ];
     for (const [at, { reached }] of [ofPlanes, ofWorkers].entries()) {
-      match(reasons[at] ?? "", new RegExp(`${[...reached]} is unhealthy after .*${BAD_FLAG}`));
+      match(reasons[at] ?? "", new RegExp(`${[...reached]}: .* after .*${BAD_FLAG}`));
     }
     await site.server.end("SIGKILL");
     await site.server.start();
@@ -96,7 +96,6 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
     using spread = watchSpread(planes);
     const boots = planes.map(({ bootId }) => bootId);
     await site.patch("500-reboot", NEEDS_REBOOT + BAD_API_SERVER, "control-planes");
-    // The environment takes effect later, so the others wait for the canary and not for a slot.
     await within(DEADLINE_MS, "the canary's API server crashes", async () => {
       const verifications = await listResources(site.server.state, ConfigVerification);
       return verifications.some(({ spec }) => /kube-apiserver .*CrashLoop/.test(spec.reason));

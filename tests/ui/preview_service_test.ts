@@ -159,11 +159,15 @@ const STEPS: Record<
       putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { canaryReboots } });
     match(
       wordsOf(await preview(patch("time", "machine: {time: {servers: [ntp.example]}}"))),
-      /^NOTHING Tests the change of machine.time on one machine first, with a time query\.$/m,
+      /^NOTHING Tests the change of machine.time on one machine first, with a time query, a new container, and pods that use the pod network, Services and DNS\.$/m,
     );
     match(
-      wordsOf(await preview(patch("dns", "machine: {kubelet: {clusterDNS: [10.96.0.53]}}"))),
-      /^! The change of machine.kubelet.clusterDNS takes effect only for new pods/m,
+      wordsOf(
+        await preview(
+          patch("seccomp", "machine: {seccompProfiles: [{name: a.json, value: {a: b}}]}"),
+        ),
+      ),
+      /^! The change of machine.seccompProfiles takes effect only for new pods/m,
     );
     await setPolicy(true);
     match(wordsOf(await preview(patch("module", module))), /^REBOOTS Reboots one machine first/m);

@@ -72,7 +72,7 @@ export function maintenanceCommands(): CommandUnknownOpts[] {
       )
       .option(
         "--skip-probes <kinds>",
-        "do not run these probes after configuration changes: dns, time, container, pull, connect; none runs all again",
+        "do not run these probes around changes: network, dns, time, container, pull, connect; none runs all again",
       )
       .action(run("maintenance")),
     onCluster("repair", "show or configure auto-repair of unhealthy machines")

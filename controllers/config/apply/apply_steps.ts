@@ -18,7 +18,7 @@ import { summarize } from "../../risk/config/summary.ts";
 import { isLocked, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import type { Admission } from "../../verification/admission.ts";
-import { redactedText } from "./config_text.ts";
+import { redactedText, secretHashesOf } from "./config_text.ts";
 import { changeOf } from "./last_change.ts";
 import { isTalosReady, planReturn, type ReturnFacts } from "./return_plan.ts";
 import type { TrialAnswer } from "./trial_plan.ts";
@@ -122,6 +122,7 @@ export function appliedSpec(
 ) {
   return {
     redactedCurrentMachineConfig: shown || redactedText(data),
+    ...shown === "" && { secretHashes: secretHashesOf(data), secretHashesSha256: sha256 },
     clusterMachineConfigVersion: String(version),
     clusterMachineConfigSha256: sha256,
     lastConfigError: "",

@@ -98,7 +98,7 @@ Deno.test("try mode confirms a change only when the machine accepts a new connec
   const { calls, machine, harness } = startFixture(verification);
   await using _ = harness;
   await harness.create(ClusterMaintenance, "c", {
-    skippedProbes: ["connect", "dns", "time", "pull"],
+    skippedProbes: ["connect", "container", "dns", "time", "pull"],
     networkTrial: "30s",
   });
   const isApplied = (pattern: RegExp) =>

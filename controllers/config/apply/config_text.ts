@@ -5,6 +5,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import { hashSecrets, type SecretHashes } from "../../../talos/config/effects/secret_hashes.ts";
+import { readSettings } from "../../../talos/config/effects/settings.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 
 /** Every reconcile of a machine with a pending change needs the same redacted text again. */
@@ -15,6 +17,16 @@ export function redactedText(config: Uint8Array): string {
   const text = REDACTED.get(config) ?? redact(config);
   REDACTED.set(config, text);
   return text;
+}
+
+const HASHES = new WeakMap<Uint8Array, SecretHashes>();
+
+/** The keyed hashes of the settings that {@linkcode redactedText} hides. */
+export function secretHashesOf(config: Uint8Array): SecretHashes {
+  const hashes = HASHES.get(config) ??
+    hashSecrets(new TextDecoder().decode(config), readSettings(redactedText(config)));
+  HASHES.set(config, hashes);
+  return hashes;
 }
 
 function redact(config: Uint8Array): string {

@@ -22,6 +22,8 @@ export interface Container {
   /** `NAME=value` each. */
   readonly environment: readonly string[];
   readonly ports: readonly number[];
+  /** Answers a command that tests the pod network; `undefined` for any other. */
+  readonly probe?: (command: readonly string[]) => Promise<string | undefined>;
 }
 
 /** The containers that run, by `namespace/pod`. */
@@ -57,6 +59,8 @@ export async function runCommand(
   [path = "", ...args]: readonly string[],
   { input, output, error }: Stdio,
 ): Promise<number> {
+  const answer = await container.probe?.([path, ...args]);
+  if (answer !== undefined) return await output(answer).then(() => 0);
   switch (path.split("/").at(-1)) {
     case "cat":
       if (args.length > 0) {

@@ -20,6 +20,7 @@ import { flagsForNodes, relayToApiServer } from "../../node/control_plane.ts";
 import type { NodeTable } from "../node_table.ts";
 import { type AdminClient, openAdminClient } from "./admin_client.ts";
 import type { Containers } from "./container.ts";
+import type { PodNetwork } from "../pod_network.ts";
 import { serveKubeletApi } from "./kubelet_api.ts";
 import { runKubelets } from "./kubelets.ts";
 import { registerMetrics } from "./metrics.ts";
@@ -27,6 +28,7 @@ import type { KubernetesPrograms, RealKubernetes } from "./programs.ts";
 
 /** The settings of the first control plane that starts. */
 export interface ControlPlaneMachine {
+  readonly network?: PodNetwork;
   readonly authority: CertificateAndKey;
   /** The CAs that are trusted for client certificates, PEM. */
   readonly trusted: string;
@@ -57,7 +59,7 @@ export async function startControlPlane(
   nodes: NodeTable,
   realNodeSockets?: string,
 ): Promise<ControlPlane> {
-  const { authority, certificate, log, signal } = machine;
+  const { authority, certificate, network, log, signal } = machine;
   await using cleanup = new AsyncDisposableStack();
   const stop = new AbortController();
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
@@ -106,7 +108,7 @@ export async function startControlPlane(
     `--flex-volume-plugin-dir=${directory}/volumes`,
   ]);
   const kubelets = kubelet &&
-    runKubelets({ client, nodes, containers, port: kubelet.port, log }, stop.signal);
+    runKubelets({ client, nodes, containers, network, port: kubelet.port, log }, stop.signal);
   const started = cleanup.move();
   return {
     port,

@@ -12,10 +12,18 @@
 
 import { systemClock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
-import { asText, asTree, asTrees, readNode, readPod } from "../../../kubernetes/objects.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  isProbePod,
+  readNode,
+  readPod,
+} from "../../../kubernetes/objects.ts";
 import type { Tree } from "../../machine_config.ts";
 import { renderLease, renderNode, renderStaticPods, timestamp } from "../node_object.ts";
 import type { NodeRecord, NodeTable } from "../node_table.ts";
+import type { PodNetwork } from "../pod_network.ts";
 import type { AdminClient } from "./admin_client.ts";
 import { type Containers, containersOf } from "./container.ts";
 import { applyToRealNode } from "./node_apply.ts";
@@ -24,6 +32,8 @@ import { applyToRealNode } from "./node_apply.ts";
 export interface Kubelets {
   readonly client: AdminClient;
   readonly nodes: NodeTable;
+  /** Only probe pods get an address in it, so that the API server dials no made-up one. */
+  readonly network?: PodNetwork | undefined;
   /** Kept in sync with the running containers. */
   readonly containers: Containers;
   /** The port of the kubelet API. */
@@ -114,9 +124,14 @@ async function reportNode({ client, port }: Kubelets, node: NodeRecord): Promise
   }
 }
 
-async function syncPods({ client, nodes, containers }: Kubelets): Promise<void> {
+async function syncPods({ client, nodes, containers, network }: Kubelets): Promise<void> {
   const running = new Set<string>();
-  for (const object of await client.list("/api/v1/pods")) {
+  const objects = await client.list("/api/v1/pods");
+  const uids = new Set(objects.map((object) => readPod(object).uid));
+  for (const uid of network?.sandboxes.keys() ?? []) {
+    if (!uids.has(uid)) network?.sandboxes.delete(uid);
+  }
+  for (const object of objects) {
     const pod = readPod(object);
     const node = nodes.find(pod.node);
     if (node === undefined || node.silentSinceMs !== undefined) continue;
@@ -127,12 +142,25 @@ async function syncPods({ client, nodes, containers }: Kubelets): Promise<void> 
     }
     const key = `${pod.namespace}/${pod.name}`;
     running.add(key);
-    containers.set(key, containersOf(object));
+    const sandbox = isProbePod(pod)
+      ? network?.sandboxes.get(pod.uid) ?? network?.attach(pod.uid, object)
+      : undefined;
+    // A probe pod does not survive a reboot.
+    if (sandbox !== undefined && !network?.hosts.has(sandbox.host)) {
+      await client.remove(path, pod.uid);
+      continue;
+    }
+    const probe = async (command: readonly string[]) =>
+      network?.exec(pod.uid, command, await client.list("/api/v1/services"));
+    containers.set(key, containersOf(object).map((each) => sandbox ? { ...each, probe } : each));
     const isReady = asTrees(asTree(object.status).conditions)
       .some(({ type, status }) => type === "Ready" && status === "True");
     if (isReady || pod.isStatic || pod.phase === "Succeeded" || pod.phase === "Failed") continue;
     // A Job's pod completes immediately. Otherwise Helm would wait forever for chart hooks.
-    const status = statusOf(asTree(object.spec), pod.owners.includes("Job"));
+    const status = {
+      ...statusOf(asTree(object.spec), pod.owners.includes("Job")),
+      podIP: sandbox?.address,
+    };
     await client.apply(`${path}/status`, { kind: "Pod", apiVersion: "v1", status });
   }
   for (const key of containers.keys()) if (!running.has(key)) containers.delete(key);

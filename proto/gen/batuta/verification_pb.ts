@@ -10,16 +10,18 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { MachineSlot } from "./rollout_pb.ts";
+import { file_batuta_rollout } from "./rollout_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/verification.proto.
  */
 export const file_batuta_verification: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi5wIKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCSJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCJRCg5EZWZlcnJlZENoYW5nZRIKCgJpZBgBIAEoCRIOCgZiZWZvcmUYAiABKAkSDQoFYWZ0ZXIYAyABKAkSFAoMbmVlZHNfcmVib290GAQgASgIItgBCgVQcm9iZRIMCgRraW5kGAEgASgJEg4KBnRhcmdldBgCIAEoCRIWCg5pc19mcm9tX3dvcmtlchgDIAEoCBImCghiYXNlbGluZRgEIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSJAoGcmVzdWx0GAUgASgOMhQuYmF0dXRhLlByb2JlLlJlc3VsdBIPCgdtZXNzYWdlGAYgASgJIjoKBlJlc3VsdBILCgdQRU5ESU5HEAASCgoGUEFTU0VEEAESCgoGRkFJTEVEEAISCwoHVU5LTk9XThADIkcKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCSIqCgZDYW5hcnkSDwoHbWFjaGluZRgBIAEoCRIPCgdjaGFuZ2VzGAIgAygJYgZwcm90bzM");
+  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEixwMKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCRITCgtoYXNfb2JqZWN0cxgKIAEoCBISCgpoYXNfZmFpbGVkGAsgASgIEhIKCnJlZ3Jlc3Npb24YDCABKAkSIQoEc2xvdBgNIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdCJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCK5AQoWUmVib290VmVyaWZpY2F0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5Db25maWdWZXJpZmljYXRpb25TcGVjLlBoYXNlEhIKCmRpc3J1cHRpb24YAiABKAkSDAoEYm9vdBgDIAEoCRIdCgZwcm9iZXMYBCADKAsyDS5iYXR1dGEuUHJvYmUSFAoMaGFzX3JlYm9vdGVkGAUgASgIEhMKC2hhc19vYmplY3RzGAYgASgIImUKDkRlZmVycmVkQ2hhbmdlEgoKAmlkGAEgASgJEg4KBmJlZm9yZRgCIAEoCRINCgVhZnRlchgDIAEoCRIUCgxuZWVkc19yZWJvb3QYBCABKAgSEgoKaXNfb3JkZXJlZBgFIAEoCCL0AQoFUHJvYmUSDAoEa2luZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSFgoOaXNfZnJvbV93b3JrZXIYAyABKAgSJgoIYmFzZWxpbmUYBCABKA4yFC5iYXR1dGEuUHJvYmUuUmVzdWx0EiQKBnJlc3VsdBgFIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSDwoHbWVzc2FnZRgGIAEoCRIMCgR0ZXN0GAcgASgJEgwKBHBlZXIYCCABKAkiOgoGUmVzdWx0EgsKB1BFTkRJTkcQABIKCgZQQVNTRUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMingEKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCRIeCgZmYWlsZWQYAyADKAsyDi5iYXR1dGEuQ2FuYXJ5EiQKDGluY29uY2x1c2l2ZRgEIAMoCzIOLmJhdHV0YS5DYW5hcnkSDwoHd2F0Y2hlZBgFIAMoCSI+CgZDYW5hcnkSDwoHbWFjaGluZRgBIAEoCRIPCgdjaGFuZ2VzGAIgAygJEhIKCnJlZ3Jlc3Npb24YAyABKAkiQwoWQ2x1c3RlclByb2JlU3RhdHVzU3BlYxIpCgh1bnRlc3RlZBgBIAMoCzIXLmJhdHV0YS5VbnRlc3RlZE1hY2hpbmUiRwoPVW50ZXN0ZWRNYWNoaW5lEg8KB21hY2hpbmUYASABKAkSEwoLbWFjaGluZV9zZXQYAiABKAkSDgoGY2F1c2VzGAMgAygJYgZwcm90bzM", [file_batuta_rollout]);
 
 /**
- * The test of a machine's configuration changes that take effect later.
+ * The test of a machine's configuration changes.
  *
  * @generated from message batuta.ConfigVerificationSpec
  */
@@ -82,6 +84,34 @@ export type ConfigVerificationSpec = Message<"batuta.ConfigVerificationSpec"> & 
    * @generated from field: string canary = 9;
    */
   canary: string;
+
+  /**
+   * The cluster may have probe pods or Services, which must be deleted.
+   *
+   * @generated from field: bool has_objects = 10;
+   */
+  hasObjects: boolean;
+
+  /**
+   * The machine has got these changes, and has failed with them.
+   *
+   * @generated from field: bool has_failed = 11;
+   */
+  hasFailed: boolean;
+
+  /**
+   * What the changes have broken on the machine. Meanwhile no other machine gets them.
+   *
+   * @generated from field: string regression = 12;
+   */
+  regression: string;
+
+  /**
+   * The rollout slot under which a canary passed, for its later health checks.
+   *
+   * @generated from field: batuta.MachineSlot slot = 13;
+   */
+  slot?: MachineSlot | undefined;
 };
 
 /**
@@ -136,6 +166,60 @@ export const ConfigVerificationSpec_PhaseSchema: GenEnum<ConfigVerificationSpec_
   enumDesc(file_batuta_verification, 0, 0);
 
 /**
+ * The probes of a machine before and after a Talos upgrade or a requested reboot.
+ *
+ * @generated from message batuta.RebootVerificationSpec
+ */
+export type RebootVerificationSpec = Message<"batuta.RebootVerificationSpec"> & {
+  /**
+   * BASELINE, VERIFYING or PASSED.
+   *
+   * @generated from field: batuta.ConfigVerificationSpec.Phase phase = 1;
+   */
+  phase: ConfigVerificationSpec_Phase;
+
+  /**
+   * The `id` of the MachineDisruption.
+   *
+   * @generated from field: string disruption = 2;
+   */
+  disruption: string;
+
+  /**
+   * The WireGuard key of the boot in which the probes ran last.
+   *
+   * @generated from field: string boot = 3;
+   */
+  boot: string;
+
+  /**
+   * @generated from field: repeated batuta.Probe probes = 4;
+   */
+  probes: Probe[];
+
+  /**
+   * The machine has rebooted since the baseline.
+   *
+   * @generated from field: bool has_rebooted = 5;
+   */
+  hasRebooted: boolean;
+
+  /**
+   * The cluster may have probe pods or Services, which must be deleted.
+   *
+   * @generated from field: bool has_objects = 6;
+   */
+  hasObjects: boolean;
+};
+
+/**
+ * Describes the message batuta.RebootVerificationSpec.
+ * Use `create(RebootVerificationSpecSchema)` to create a new message.
+ */
+export const RebootVerificationSpecSchema: GenMessage<RebootVerificationSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 1);
+
+/**
  * A changed setting.
  *
  * @generated from message batuta.DeferredChange
@@ -149,7 +233,7 @@ export type DeferredChange = Message<"batuta.DeferredChange"> & {
   id: string;
 
   /**
-   * Hashes of the redacted values.
+   * Hashes of the values. Secrets enter them only through a keyed hash.
    *
    * @generated from field: string before = 2;
    */
@@ -166,6 +250,13 @@ export type DeferredChange = Message<"batuta.DeferredChange"> & {
    * @generated from field: bool needs_reboot = 4;
    */
   needsReboot: boolean;
+
+  /**
+   * A Kubernetes upgrade decides the order of the machines, so the change has no canary.
+   *
+   * @generated from field: bool is_ordered = 5;
+   */
+  isOrdered: boolean;
 };
 
 /**
@@ -173,7 +264,7 @@ export type DeferredChange = Message<"batuta.DeferredChange"> & {
  * Use `create(DeferredChangeSchema)` to create a new message.
  */
 export const DeferredChangeSchema: GenMessage<DeferredChange> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 1);
+  messageDesc(file_batuta_verification, 2);
 
 /**
  * An active check of a machine.
@@ -182,7 +273,7 @@ export const DeferredChangeSchema: GenMessage<DeferredChange> = /*@__PURE__*/
  */
 export type Probe = Message<"batuta.Probe"> & {
   /**
-   * dns, time, container, pull or connect.
+   * network, dns, time, container, pull or connect.
    *
    * @generated from field: string kind = 1;
    */
@@ -204,6 +295,7 @@ export type Probe = Message<"batuta.Probe"> & {
 
   /**
    * The result before the change. Only a probe that passed then must pass afterwards.
+   * FAILED means untested.
    *
    * @generated from field: batuta.Probe.Result baseline = 4;
    */
@@ -220,6 +312,20 @@ export type Probe = Message<"batuta.Probe"> & {
    * @generated from field: string message = 6;
    */
   message: string;
+
+  /**
+   * For a probe on the pod network: what it tests, such as `new-service`.
+   *
+   * @generated from field: string test = 7;
+   */
+  test: string;
+
+  /**
+   * The other node of that test, if it has one.
+   *
+   * @generated from field: string peer = 8;
+   */
+  peer: string;
 };
 
 /**
@@ -227,7 +333,7 @@ export type Probe = Message<"batuta.Probe"> & {
  * Use `create(ProbeSchema)` to create a new message.
  */
 export const ProbeSchema: GenMessage<Probe> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 2);
+  messageDesc(file_batuta_verification, 3);
 
 /**
  * @generated from enum batuta.Probe.Result
@@ -260,7 +366,7 @@ export enum Probe_Result {
  * Describes the enum batuta.Probe.Result.
  */
 export const Probe_ResultSchema: GenEnum<Probe_Result> = /*@__PURE__*/
-  enumDesc(file_batuta_verification, 2, 0);
+  enumDesc(file_batuta_verification, 3, 0);
 
 /**
  * The machines of a cluster that test changes before the other machines get them.
@@ -279,6 +385,27 @@ export type ClusterCanariesSpec = Message<"batuta.ClusterCanariesSpec"> & {
    * @generated from field: repeated string passed = 2;
    */
   passed: string[];
+
+  /**
+   * The machines on which changes have failed that are still desired.
+   *
+   * @generated from field: repeated batuta.Canary failed = 3;
+   */
+  failed: Canary[];
+
+  /**
+   * The canaries that could not test changes for which other machines still wait.
+   *
+   * @generated from field: repeated batuta.Canary inconclusive = 4;
+   */
+  inconclusive: Canary[];
+
+  /**
+   * UUIDs of the canaries that have passed, and are checked until the rollout ends.
+   *
+   * @generated from field: repeated string watched = 5;
+   */
+  watched: string[];
 };
 
 /**
@@ -286,7 +413,7 @@ export type ClusterCanariesSpec = Message<"batuta.ClusterCanariesSpec"> & {
  * Use `create(ClusterCanariesSpecSchema)` to create a new message.
  */
 export const ClusterCanariesSpecSchema: GenMessage<ClusterCanariesSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 3);
+  messageDesc(file_batuta_verification, 4);
 
 /**
  * A machine that may take some changes first.
@@ -307,6 +434,13 @@ export type Canary = Message<"batuta.Canary"> & {
    * @generated from field: repeated string changes = 2;
    */
   changes: string[];
+
+  /**
+   * In `failed`: what is still broken on the machine.
+   *
+   * @generated from field: string regression = 3;
+   */
+  regression: string;
 };
 
 /**
@@ -314,5 +448,57 @@ export type Canary = Message<"batuta.Canary"> & {
  * Use `create(CanarySchema)` to create a new message.
  */
 export const CanarySchema: GenMessage<Canary> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 4);
+  messageDesc(file_batuta_verification, 5);
+
+/**
+ * What the latest probes in a cluster could not test.
+ *
+ * @generated from message batuta.ClusterProbeStatusSpec
+ */
+export type ClusterProbeStatusSpec = Message<"batuta.ClusterProbeStatusSpec"> & {
+  /**
+   * At most one for each machine set.
+   *
+   * @generated from field: repeated batuta.UntestedMachine untested = 1;
+   */
+  untested: UntestedMachine[];
+};
+
+/**
+ * Describes the message batuta.ClusterProbeStatusSpec.
+ * Use `create(ClusterProbeStatusSpecSchema)` to create a new message.
+ */
+export const ClusterProbeStatusSpecSchema: GenMessage<ClusterProbeStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 6);
+
+/**
+ * A machine that was changed although some of its probes could not run.
+ *
+ * @generated from message batuta.UntestedMachine
+ */
+export type UntestedMachine = Message<"batuta.UntestedMachine"> & {
+  /**
+   * UUID of the machine.
+   *
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: string machine_set = 2;
+   */
+  machineSet: string;
+
+  /**
+   * @generated from field: repeated string causes = 3;
+   */
+  causes: string[];
+};
+
+/**
+ * Describes the message batuta.UntestedMachine.
+ * Use `create(UntestedMachineSchema)` to create a new message.
+ */
+export const UntestedMachineSchema: GenMessage<UntestedMachine> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 7);
 

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Announces how a rollout tests the changes that take effect later, and what it cannot test. @module */
+/** Announces how a rollout tests a change, and what it cannot test. @module */
 
-import { isDispensable } from "../../../controllers/verification/deferred.ts";
+import { listedNames } from "../../../base/words.ts";
+import { isDispensable, probeKindsOf } from "../../../controllers/verification/deferred.ts";
+import { isSkipped } from "../../../controllers/verification/results.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
-import { PROBE_KINDS, type ProbeKind } from "../../../lang/probe_kinds.ts";
+import type { ProbeKind } from "../../../lang/probe_kinds.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -26,6 +30,7 @@ const PROBES: Readonly<Record<ProbeKind, string>> = {
   container: "a new container",
   pull: "image pulls",
   connect: "new connections from other machines",
+  network: "pods that use the pod network, Services and DNS",
 };
 
 /** The canary, its probes and its reboot, for each cluster. */
@@ -39,17 +44,34 @@ export function predictVerification(
   ]);
 }
 
-function predictProbes({ after }: PreviewContext, cluster: string, own: Answered[]): Effect[] {
+/** Why probes will not run, as far as the present state shows. */
+function predictUntested(
+  { after }: PreviewContext,
+  cluster: string,
+  own: Answered[],
+): string | undefined {
+  const members = own.flatMap(({ members }) => members.map(({ metadata }) => metadata));
+  if (!members.some(({ id }) => peekResource(after, ClusterMachineStatus, id)?.spec.ready)) {
+    return "The pod network stays untested: none of the changed nodes is ready.";
+  }
+  const sets = new Set(members.map(({ labels }) => labels[LABEL_MACHINE_SET]));
+  const last = peekResource(after, ClusterProbeStatus, cluster)?.spec.untested.find((
+    { machineSet },
+  ) => sets.has(machineSet));
+  return last &&
+    `Untested in the last change, and probably in this one: ${listedNames(last.causes, 2)}.`;
+}
+
+function predictProbes(context: PreviewContext, cluster: string, own: Answered[]): Effect[] {
+  const { after } = context;
   const skipped = peekResource(after, ClusterMaintenance, cluster)?.spec.skippedProbes ?? [];
   const changes = own.flatMap(({ settings = [] }) => settings).filter(({ effect }) =>
-    effect.probes
+    !effect.isInert
   );
-  const kinds = PROBE_KINDS.filter((kind) =>
-    changes.some(({ effect }) => effect.probes?.includes(kind))
-  );
+  const kinds = probeKindsOf(changes);
   const { run = [], off = [] } = Object.groupBy(
     kinds,
-    (kind) => skipped.includes(kind) ? "off" : "run",
+    (kind) => isSkipped(kind, skipped) ? "off" : "run",
   );
   const [ref, names] = [refOf(Cluster, cluster), nameSettings(changes)];
   const list = new Intl.ListFormat("en").format(run.map((kind) => PROBES[kind]));
@@ -57,7 +79,9 @@ function predictProbes({ after }: PreviewContext, cluster: string, own: Answered
   const skips = `The change of ${names} is not fully tested: the cluster skips the probes ${
     off.join(", ")
   }.`;
+  const untested = run.includes("network") ? predictUntested(context, cluster, own) : undefined;
   return [
+    ...untested === undefined ? [] : [{ ref, text: untested }],
     ...run.length === 0 ? [] : [{ ref, weight: Weight.NOTHING, text: tests }],
     ...off.length === 0 ? [] : [{ ref, text: skips }],
   ];

@@ -23,6 +23,7 @@ import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../../resources/cluster/machine_set_status.ts";
+import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import {
@@ -38,7 +39,7 @@ import {
 } from "../../../resources/machine/machine_state.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
-import { compareNames, distinctMessages, wordsOf } from "../../../base/words.ts";
+import { compareNames, distinctMessages, listedNames, wordsOf } from "../../../base/words.ts";
 import { machinesOf } from "./blockers.ts";
 import type { ProgressFacts } from "./operation.ts";
 
@@ -99,6 +100,9 @@ export function statusTree(
     LABEL_TAINTED in metadata.labels && "break-glass credentials have been issued",
     !spec.kubernetesAPIReady && "the Kubernetes API is not ready",
     ...waitsOf(state, cluster, Cluster),
+    ...view(ClusterProbeStatus).get(cluster)?.spec.untested.map(({ machine, causes }) =>
+      `untested in the last change of ${machine}: ${listedNames(causes, 2)}`
+    ) ?? [],
     manifestStepOf(upgrade) !== "none" && upgrade?.spec.status,
     ...blockers.filter(({ kind }) => kind === Blocker.MANIFESTS).map(({ message }) => message),
   ], sets);

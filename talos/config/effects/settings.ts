@@ -6,7 +6,7 @@ import { codeOf } from "../../../base/errors.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import { type ConfigDocument, parseDocuments } from "../documents.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { type Effect, EFFECT_OF_PATH } from "./table.ts";
+import { type Effect, EFFECT_OF_PATH, UNKNOWN_EFFECT } from "./table.ts";
 
 /** A field that has a value. */
 export interface Setting {
@@ -33,6 +33,13 @@ export interface SettingChange {
 /** The sections whose items have a name: list items in a field, and map items as their key. */
 const NAMED_ITEMS = ["machine.kernel.modules", "machine.registries.config"];
 
+/** The sections of the v1alpha1 document that contain fields of the table. */
+const SECTIONS: ReadonlySet<string> = new Set(
+  EFFECT_OF_PATH.keys().flatMap((path) =>
+    path.matchAll(/\./g).map(({ index }) => path.slice(0, index))
+  ),
+);
+
 /** Reads the settings of a configuration. An invalid one has none. */
 export function readSettings(config: string): Settings {
   try {
@@ -43,13 +50,13 @@ export function readSettings(config: string): Settings {
   }
 }
 
-/** Fields that Talos does not know are left out. */
 function settingsOfDocuments(documents: readonly ConfigDocument[]): Settings {
   const settings = new Map<string, Setting>();
   const visit = (parent: unknown, path: string, id: string, documentName?: string): void => {
     for (const [field, value] of entriesOf(parent)) {
       const [ownPath, ownId] = [path + field, id + field];
-      const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath);
+      const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath) ??
+        (SECTIONS.has(ownPath) ? undefined : UNKNOWN_EFFECT);
       if (effect?.keys !== undefined) {
         const [pattern, other] = effect.keys;
         for (const [key, item] of entriesOf(value)) {
@@ -66,9 +73,12 @@ function settingsOfDocuments(documents: readonly ConfigDocument[]): Settings {
       } else visit(value, `${ownPath}.`, `${ownId}.`);
     }
   };
-  for (const { kind, name, value } of documents) {
+  for (const { kind, name, value: { apiVersion: _version, kind: _kind, ...value } } of documents) {
     if (kind === MAIN_KIND) visit(value, "", "");
-    else if (name === undefined) visit(value, `${kind}.`, `${kind}.`);
+    // A document without fields can still turn a feature on.
+    else if (isEmpty(value)) {
+      settings.set(kind, { effect: UNKNOWN_EFFECT, value: "{}", documentName: undefined });
+    } else if (name === undefined) visit(value, `${kind}.`, `${kind}.`);
     else visit(value, `${kind}.`, `${kind}/${name}.`, `${kind}/${name}.name`);
   }
   return settings;

@@ -5,11 +5,10 @@
  *
  * A line names a document kind, or a section of the v1alpha1 document, and some of its fields. A
  * nested field has the effect of its parent. `Kind/NAME` overrides the effect for one document.
+ * Every change is tested with pods on one machine first, unless its effect is inert.
  *
  * @module
  */
-
-import type { ProbeKind } from "../../../lang/probe_kinds.ts";
 
 /** When a changed value takes effect on a running machine of Talos 1.14. */
 export type Timing =
@@ -26,7 +25,12 @@ export interface Effect {
   readonly timing: Timing;
   /** The change can cut the machine off from the server, so it is applied in try mode first. */
   readonly isTried?: true;
-  readonly probes?: readonly ProbeKind[];
+  /** The change needs no canary and no probe. */
+  readonly isInert?: true;
+  /** A Kubernetes upgrade changes the field, in its own order of machines. */
+  readonly isVersion?: true;
+  /** Further probes. They call servers outside the cluster, so other changes do without them. */
+  readonly probes?: readonly ("time" | "pull")[];
   /** Every machine is rebooted. `since14`: older versions of Talos reboot by themselves. */
   readonly reboot?: "always" | "since14";
   /**
@@ -42,27 +46,58 @@ export interface Effect {
   readonly keys?: readonly [RegExp, Effect];
 }
 
-const ROUTING: Effect = {
-  timing: "nextUse",
-  isTried: true,
-  probes: ["dns", "time", "pull", "connect"],
-};
+const ROUTING: Effect = { timing: "nextUse", isTried: true, probes: ["time", "pull"] };
+
+/** The effect of a field or a document that this table does not know. */
+export const UNKNOWN_EFFECT: Effect = { timing: "nextUse", probes: ["time", "pull"] };
 
 const LINK = "name up mtu addresses routes multicast";
-const CONTROL_PLANE_POD = "image extraArgs env resources";
+const CONTROL_PLANE_POD = "extraArgs env resources";
 
 /** Each effect with its fields. */
 export const EFFECTS: readonly (readonly [Effect, string])[] = [
   [
-    { timing: "immediately" },
+    { timing: "immediately", isInert: true },
     `
 v1alpha1: version persist
-machine: ca acceptedCAs certSANs token sysfs logging nodeLabels nodeAnnotations nodeTaints
+machine: certSANs logging nodeLabels nodeAnnotations nodeTaints
+cluster: adminKubeconfig
+EventSinkConfig: endpoint
+KmsgLogConfig: name url
+KubeNodeConfig: labels annotations taints`,
+  ],
+  // Pods lose the API between the steps of a CA rotation, so the rotation decides when to test.
+  [{ timing: "immediately", isInert: true }, "machine: ca acceptedCAs"],
+  [
+    { timing: "serviceRestart", isInert: true },
+    `
+cluster: ca acceptedCAs
+KubeAPIServerCAConfig: issuingCA acceptedCAs`,
+  ],
+  [
+    { timing: "serviceRestart", isVersion: true },
+    `
+machine.kubelet: image
+cluster.apiServer: image
+cluster.controllerManager: image
+cluster.proxy: image
+cluster.scheduler: image
+KubeAPIServerConfig: image
+KubeControllerManagerConfig: image
+KubeProxyConfig: image
+KubeSchedulerConfig: image
+KubeletConfig: image`,
+  ],
+  [
+    { timing: "immediately" },
+    `
+machine: token sysfs
 machine.features: rbac apidCheckExtKeyUsage kubernetesTalosAPIAccess kubePrism
 machine.features: nodeAddressSortAlgorithm
-cluster: id secret clusterName discovery proxy coreDNS extraManifests extraManifestHeaders
-cluster: inlineManifests adminKubeconfig allowSchedulingOnMasters allowSchedulingOnControlPlanes
+cluster: id secret clusterName discovery coreDNS extraManifests extraManifestHeaders
+cluster: inlineManifests allowSchedulingOnMasters allowSchedulingOnControlPlanes
 cluster.network: cni
+cluster.proxy: disabled mode extraArgs
 cluster.etcd: ca
 DiscoveryIdentityConfig: clusterID clusterSecret
 DiscoveryServiceConfig: name endpoint
@@ -71,13 +106,10 @@ KubeExternalManifestConfig: name headers url
 KubeFlannelCNIConfig: backendType backendPort backendMTU backendExtraConfig resources extraArgs
 KubeFlannelCNIConfig: kubeNetworkPoliciesEnabled
 KubeInlineManifestConfig: name manifest
-KubeNodeConfig: labels annotations taints
 KubePrismConfig: port tlsServerName
-KubeProxyConfig: enabled image mode config extraArgs resources
+KubeProxyConfig: enabled mode config extraArgs resources
 KubeTalosAPIAccessConfig: allowedRoles allowedKubernetesNamespaces
 EtcFileConfig: name mode contents
-EventSinkConfig: endpoint
-KmsgLogConfig: name url
 OOMConfig: triggerExpression cgroupRankingExpression strictCgroupClassOrdering sampleInterval
 SysfsConfig: params
 WatchdogTimerConfig: device timeout
@@ -130,7 +162,7 @@ KernelModuleConfig: name`,
   [
     ROUTING,
     `
-machine.network: interfaces kubespan
+machine.network: interfaces kubespan nameservers searchDomains disableSearchDomain extraHostEntries
 BGPInstanceConfig: name vrf localASN routerID routeSource advertise multipath maxPaths
 BGPInstanceConfig: installRoutes importRoutes neighbors
 BlackholeRouteConfig: name metric
@@ -147,7 +179,9 @@ KubeSpanConfig: enabled advertiseKubernetesNetworks allowDownPeerBypass harvestE
 KubeSpanConfig: filters
 LinkAliasConfig: name selector
 LinkConfig: ${LINK}
+ResolverConfig: nameservers searchDomains hostDNS
 RoutingRuleConfig: name src dst table action iifName oifName fwMark fwMask
+StaticHostConfig: name hostnames
 VLANConfig: ${LINK} vlanID vlanMode parent
 VRFConfig: ${LINK} hardwareAddr links table
 VethConfig: ${LINK} peer
@@ -155,19 +189,11 @@ WireguardConfig: ${LINK} privateKey listenPort firewallMark peers`,
   ],
   // The firewall admits established connections and the tunnel.
   [
-    { timing: "nextUse", isTried: true, probes: ["connect"] },
+    { timing: "nextUse", isTried: true },
     `
 NetworkDefaultActionConfig: ingress
 NetworkRuleConfig: name portSelector ingress`,
   ],
-  [
-    { timing: "nextUse", isTried: true, probes: ["dns", "time", "pull"] },
-    `
-machine.network: nameservers searchDomains disableSearchDomain extraHostEntries
-ResolverConfig: nameservers searchDomains hostDNS
-StaticHostConfig: name hostnames`,
-  ],
-  [{ timing: "nextUse", probes: ["dns", "pull"] }, "machine.features: hostDNS"],
   // After a boot, etcd and the kubelet wait for the first answer of a time server.
   [
     { timing: "nextUse", probes: ["time"] },
@@ -180,7 +206,9 @@ TimeSyncConfig: enabled bootTimeout ntp ptp`,
     `
 machine.registries: mirrors
 machine.registries.config: tls
-machine.features: imageCache
+machine.features: hostDNS imageCache
+CRIBaseRuntimeSpecConfig: overrides
+CRICustomizationConfig: name content
 ImageCacheConfig: local
 ImageVerificationConfig: rules
 RegistryMirrorConfig: name endpoints skipFallback
@@ -202,45 +230,39 @@ RegistryAuthConfig: name username password auth identityToken`,
     { timing: "nextUse", isUntested: true },
     `
 machine: seccompProfiles
-machine.kubelet: clusterDNS credentialProviderConfig
-cluster.network: dnsDomain podSubnets serviceSubnets
+machine.kubelet: credentialProviderConfig
+cluster.network: podSubnets serviceSubnets
 KubeCredentialProviderConfig: configuration
-KubeNetworkConfig: dnsDomain podSubnets serviceSubnets nodeCIDRMaskSizeIPv4 nodeCIDRMaskSizeIPv6
-KubeletConfig: clusterDNS`,
+KubeNetworkConfig: podSubnets serviceSubnets nodeCIDRMaskSizeIPv4 nodeCIDRMaskSizeIPv6`,
   ],
   [
-    { timing: "nextUse", probes: ["container"] },
+    { timing: "nextUse" },
     `
-machine.kubelet: defaultRuntimeSeccompProfileEnabled
-KubeletConfig: defaultRuntimeSeccompProfileEnabled`,
+machine.kubelet: clusterDNS defaultRuntimeSeccompProfileEnabled
+cluster.network: dnsDomain
+KubeNetworkConfig: dnsDomain
+KubeletConfig: clusterDNS defaultRuntimeSeccompProfileEnabled`,
   ],
-  // containerd restarts, and the running containers stay.
-  [
-    { timing: "nextUse", probes: ["container", "pull"] },
-    `
-CRIBaseRuntimeSpecConfig: overrides
-CRICustomizationConfig: name content`,
-  ],
-  [
-    { timing: "nextUse", probes: ["container"], reboot: "since14" },
-    "machine: baseRuntimeSpecOverrides",
-  ],
+  [{ timing: "nextUse", reboot: "since14" }, "machine: baseRuntimeSpecOverrides"],
 
   [
     { timing: "serviceRestart" },
     `
 machine: controlPlane pods
-machine.kubelet: image extraArgs extraMounts extraConfig registerWithFQDN nodeIP
+machine.kubelet: extraArgs extraMounts extraConfig registerWithFQDN nodeIP
 machine.kubelet: skipNodeRegistration disableManifestsDirectory
 machine.network: hostname
 machine.features: stableHostname
-cluster: controlPlane token aescbcEncryptionSecret secretboxEncryptionSecret ca acceptedCAs
-cluster: aggregatorCA serviceAccount apiServer controllerManager scheduler externalCloudProvider
+cluster: controlPlane token aescbcEncryptionSecret secretboxEncryptionSecret
+cluster: aggregatorCA serviceAccount externalCloudProvider
+cluster.apiServer: ${CONTROL_PLANE_POD} extraVolumes certSANs disablePodSecurityPolicy
+cluster.apiServer: admissionControl auditPolicy authorizationConfig
+cluster.controllerManager: ${CONTROL_PLANE_POD} extraVolumes
+cluster.scheduler: ${CONTROL_PLANE_POD} extraVolumes config
 ContainerConfig: name image entrypoint args workingDir runAs environment mounts security network
 ContainerConfig: resources dependsOn
 ExtensionServiceConfig: name configFiles environment
 HostnameConfig: auto hostname
-KubeAPIServerCAConfig: issuingCA acceptedCAs
 KubeAPIServerConfig: ${CONTROL_PLANE_POD} apiPort certExtraSANs startupProbes
 KubeAdmissionControlConfig: name configuration
 KubeAggregatorCAConfig: issuingCA acceptedCAs
@@ -254,23 +276,23 @@ KubeNodeConfig: skipNodeRegistration registerWithFQDN nodeIP
 KubeSchedulerConfig: ${CONTROL_PLANE_POD} enabled config
 KubeServiceAccountConfig: issuer accepted
 KubeStaticPodConfig: name pod
-KubeletConfig: image config extraArgs`,
+KubeletConfig: config extraArgs`,
   ],
 
   // Only where services write their logs.
-  [{ timing: "nextBoot" }, "v1alpha1: debug"],
+  [{ timing: "nextBoot", isInert: true }, "v1alpha1: debug"],
   [{ timing: "nextBoot", reboot: "since14" }, "machine: type disks systemDiskEncryption"],
   // These can configure containerd and its proxy.
   [
-    { timing: "nextBoot", reboot: "since14", probes: ["container", "pull"] },
+    { timing: "nextBoot", reboot: "since14", probes: ["pull"] },
     "machine: files env",
   ],
   [
-    { timing: "nextBoot", reboot: "always", probes: ["container", "pull"] },
+    { timing: "nextBoot", reboot: "always", probes: ["pull"] },
     "EnvironmentConfig: variables",
   ],
   [
-    { timing: "nextBoot", reboot: "always", probes: ["container"], isOffByDefault: true },
+    { timing: "nextBoot", reboot: "always", isOffByDefault: true },
     "SecurityProfileConfig: workloadIsolation",
   ],
   // Talos never restarts etcd on apply.
@@ -301,13 +323,13 @@ UserVolumeConfig: volumeType filesystem encryption`,
 
   // The server sets these for each installation and upgrade.
   [
-    { timing: "nextInstallation" },
+    { timing: "nextInstallation", isInert: true },
     `
 machine.install: disk diskSelector image wipe grubUseUKICmdline
 UnattendedInstallConfig: reboot installer provisioning`,
   ],
   [
-    { timing: "nextInstallation", isUntested: true },
+    { timing: "nextInstallation", isInert: true, isUntested: true },
     `
 machine.install: extraKernelArgs extensions bootloader legacyBIOSSupport
 VolumeConfig: filesystem

@@ -37,7 +37,8 @@ Deno.test("every field of the schema has exactly one effect, and every effect ha
 Deno.test("a deferred effect is tested or announced, unless it cannot do harm", () => {
   const silent = [...EFFECT_OF_PATH].filter(([, effect]) =>
     effect.timing.startsWith("next") &&
-    !(effect.probes || effect.reboot || effect.canaryReboot || effect.isUntested)
+    !(effect.timing === "nextUse" && !effect.isInert || effect.reboot || effect.canaryReboot ||
+      effect.isUntested)
   );
   const harmless = /^(?:debug$|machine\.install\.|UnattendedInstallConfig\.)/;
   deepStrictEqual(silent.map(([path]) => path).filter((path) => !harmless.test(path)), []);
@@ -105,5 +106,19 @@ Deno.test("a canary reboots only for what a running machine cannot show", () => 
   for (const [before, after, expected, version = "v1.14.0"] of cases) {
     const changes = changedSettings(before, after);
     deepStrictEqual(changes.some((each) => needsCanaryReboot(each, version)), expected, after);
+  }
+});
+
+Deno.test("a field or a document that the table does not know is tested", () => {
+  const cases = [
+    [machine("future: 1"), "machine.future"],
+    [machine("kubelet: {future: {a: b}}"), "machine.kubelet.future"],
+    [other("KubeletConfig, future: true"), "KubeletConfig.future"],
+    [other("FutureConfig, size: 1"), "FutureConfig.size"],
+    [other("FutureConfig"), "FutureConfig"],
+  ] as const;
+  for (const [config, id] of cases) {
+    const tested = changedSettings(NONE, config).filter(({ effect }) => !effect.isInert);
+    deepStrictEqual(tested.map((change) => change.id), [id]);
   }
 });

@@ -5,9 +5,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { ConfigPort } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
 import type { UpgradePorts } from "../../../controllers/upgrade/upgrade_calls.ts";
-import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
 import { readNode } from "../../../kubernetes/objects.ts";
-import { probePodCalls } from "../../../kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
 import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
@@ -18,6 +16,7 @@ import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
+import { probeClientOf } from "../../support/probe_client.ts";
 import { EMPTY_NODES, endpointOf } from "../evidence_ports.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
 import type { Machine } from "./machine.ts";
@@ -40,6 +39,8 @@ export class Nodes {
   constructor(readonly machines: readonly Machine[], readonly clock: VirtualClock) {
     for (const machine of machines) {
       this.pods.hosts.add({
+        address: machine.address,
+        documents: () => machine.active.documents,
         nodeName: () => machine.runsServices ? machine.id : undefined,
         sandboxError: () => sandboxError(machine.active.documents),
         pull: (image) => Promise.resolve(machine.active.pullError(image)),
@@ -165,18 +166,12 @@ export class Nodes {
       this.controlPlanes.some((each) =>
         each.isReachable && this.servesApi(each) && endpoints.includes(endpointOf(each.id))
       );
-    const call: KubernetesCaller["call"] = (target, { method, target: path, body }) =>
-      Promise.try(() => {
-        mayFail();
-        if (!answers(target)) throw UNREACHABLE;
-        const { pathname, searchParams: query } = new URL(path, "https://kubernetes");
-        const request = { method, path: pathname, query, body: String(body), user: undefined };
-        const reply = this.pods.answer(request);
-        return { status: reply?.status ?? 404, text: String(reply?.body) };
-      });
     return {
       ...EMPTY_NODES,
-      ...probePodCalls({ call }),
+      ...probeClientOf(this.pods, (target) => {
+        mayFail();
+        if (!answers(target)) throw UNREACHABLE;
+      }),
       readNodeAddress: (_target: KubernetesTarget, node: string) =>
         Promise.resolve(this.machines.find(({ id }) => id === node)?.address ?? ""),
       health: (target: KubernetesTarget) =>

@@ -23,6 +23,7 @@ import { machineUpgradeController } from "../../../controllers/upgrade/machine_u
 import { upgradeRolloutController } from "../../../controllers/upgrade/upgrade_rollout.ts";
 import { clusterCanariesController } from "../../../controllers/verification/cluster_canaries.ts";
 import { configVerificationController } from "../../../controllers/verification/config_verification.ts";
+import { rebootVerificationController } from "../../../controllers/verification/reboot_verification.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { RawResource } from "../../../cosi/state/raw_resource.ts";
@@ -165,6 +166,7 @@ export class World {
         clusterMachineConfigController(IMAGES),
         clusterRiskStatusController({ ...ports, manifestText: ({ spec }) => spec.data }),
         machineVolumeStatusController(ports),
+        rebootVerificationController(ports),
         configVerificationController(ports),
         clusterCanariesController(ports),
         machineSetSlotsController(ports),

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The programs of the pods that test the pod network. They are Perl because every site has the
+ * kubelet's image, whose only tool with sockets is Debian's `perl-base`.
+ *
+ * @module
+ */
+
+/** One thing that a pod tries. */
+export interface Attempt {
+  /**
+   * `transfer` exchanges 64 KiB with another probe pod, which a wrong MTU prevents. `query` is a
+   * lookup for which "no such name" is an answer too.
+   */
+  readonly verb: "transfer" | "connect" | "resolve" | "query";
+  /** Empty for the `kubernetes` Service. */
+  readonly host: string;
+  readonly port?: number;
+}
+
+/** The port of every probe pod. */
+export const PROBE_PORT = 8080;
+
+/** A NodePort exposes this program, so it limits the number and the duration of connections. */
+const SERVER = String.raw`use IO::Socket::IP; use POSIX 'WNOHANG';
+$SIG{TERM} = sub { exit };
+my @options = (LocalPort => shift, Listen => 32, ReuseAddr => 1);
+my $listener;
+$listener ||= IO::Socket::IP->new(@options, LocalHost => $_, V6Only => 0, GetAddrInfoFlags => 0) for @ARGV;
+$listener or die "cannot listen: $@\n";
+my $children = 0;
+while (1) {
+  my $client = $listener->accept or next;
+  $children-- while waitpid(-1, $children < 16 ? WNOHANG : 0) > 0;
+  if (fork // next) { $children++; next }
+  alarm 5;
+  read $client, my $data, 65536;
+  print $client 'x' x length $data;
+  exit;
+}`;
+
+/** Each try is a process, because only a fatal alarm interrupts a lookup. */
+const CLIENT = String.raw`use IO::Socket::IP; use Socket qw(getaddrinfo EAI_NONAME SOCK_STREAM);
+$SIG{PIPE} = 'IGNORE';
+$ENV{RES_OPTIONS} = 'timeout:1';
+sub attempt {
+  my ($verb, $host, $port) = @_;
+  if ($verb eq 'resolve' || $verb eq 'query') {
+    my ($error) = getaddrinfo($host, '', {socktype => SOCK_STREAM});
+    return !$error || $verb eq 'query' && $error == EAI_NONAME ? 'ok' : "$error";
+  }
+  ($host, $port) = @ENV{qw(KUBERNETES_SERVICE_HOST KUBERNETES_SERVICE_PORT)} if $host eq '';
+  my $socket = IO::Socket::IP->new(PeerHost => $host, PeerPort => $port, Timeout => 1.5) or return $@ || "$!";
+  return 'ok' if $verb eq 'connect';
+  print $socket 'x' x 65536;
+  return read($socket, my $data, 65536) == 65536 ? 'ok' : 'the transfer was cut short';
+}
+my $end = time + shift;
+for my $at (0 .. $#ARGV) {
+  next if fork // die "cannot fork: $!\n";
+  while (1) {
+    my $child = open(my $pipe, '-|') // die "cannot fork: $!\n";
+    if (!$child) { alarm 4; print attempt(split /,/, $ARGV[$at]); exit }
+    my $result = <$pipe> || 'timed out';
+    if ($result eq 'ok' || time >= $end) { print "$at $result\n"; exit }
+    select undef, undef, undef, 0.25;
+  }
+}
+1 while wait > 0;`;
+
+/** The command of a probe pod. It listens on the first of the addresses that works. */
+export function serverCommand(port = PROBE_PORT, addresses = ["::", "0.0.0.0"]): string[] {
+  return ["perl", "-e", SERVER, String(port), ...addresses];
+}
+
+/** The command that repeats each attempt until it succeeds, for at most `seconds` and one try. */
+export function clientCommand(attempts: readonly Attempt[], seconds: number): string[] {
+  const words = attempts.map(({ verb, host, port = PROBE_PORT }) => [verb, host, port].join());
+  return ["perl", "-e", CLIENT, String(seconds), ...words];
+}
+
+/** Why each attempt has failed, from the client's output; empty for a success. */
+export function readErrors(attempts: readonly Attempt[], output: string): string[] {
+  return attempts.map((_, at) => {
+    const [, result = "no result"] = new RegExp(`^${at} (.+)$`, "m").exec(output) ?? [];
+    return result === "ok" ? "" : result;
+  });
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { type Attempt, clientCommand, readErrors, serverCommand } from "./probe_program.ts";
+
+const [PERL, HOST] = ["/usr/bin/perl", "127.0.0.1"];
+
+function unusedPort(): number {
+  using listener = Deno.listen({ hostname: HOST, port: 0 });
+  return listener.addr.port;
+}
+
+Deno.test("the probe's programs run in real Perl", { ignore: !existsSync(PERL) }, async () => {
+  const port = unusedPort();
+  const run = async (seconds: number, ...attempts: Attempt[]): Promise<string[]> => {
+    const env = {
+      KUBERNETES_SERVICE_HOST: HOST,
+      KUBERNETES_SERVICE_PORT: String(port),
+      LC_ALL: "C",
+    };
+    const { stdout } = await new Deno.Command(PERL, {
+      args: clientCommand(attempts, seconds).slice(1),
+      env,
+    }).output();
+    return readErrors(attempts, new TextDecoder().decode(stdout));
+  };
+  const transfer = { verb: "transfer", host: HOST, port } as const;
+  deepStrictEqual(await run(0, transfer), ["Connection refused"]);
+  await using _server = new Deno.Command(PERL, { args: serverCommand(port, [HOST]).slice(1) })
+    .spawn();
+  const attempts: Attempt[] = [{ verb: "connect", host: "" }, {
+    verb: "resolve",
+    host: "localhost",
+  }, ...Array(20).fill(transfer)];
+  deepStrictEqual(await run(60, ...attempts), attempts.map(() => ""));
+});

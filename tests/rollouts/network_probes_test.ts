@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
+
+// The probes of one node on the emulated pod network, in virtual time.
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../base/errors.ts";
+import { listNetworkProbes } from "../../controllers/verification/network_tests.ts";
+import {
+  describeFailure,
+  describeOpen,
+  isOpen,
+  isUntested,
+  lacksBaseline,
+  reopen,
+} from "../../controllers/verification/results.ts";
+import { createProbeRunner, type ProbeAction } from "../../controllers/verification/runner.ts";
+import type { ProbeNode, ProbePorts } from "../../controllers/verification/subject.ts";
+import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
+import { admits } from "../../lab/network/firewall.ts";
+import { lookupError } from "../../lab/network/resolver.ts";
+import type { Probe } from "../../proto/gen/batuta/verification_pb.ts";
+import { parseDocuments } from "../../talos/config/documents.ts";
+import { probeClientOf } from "../support/probe_client.ts";
+
+const BASE = [
+  "KubePrismConfig, port: 7445",
+  "ResolverConfig, hostDNS: {enabled: true, forwardKubeDNSToHost: true}",
+];
+const DEAD_RESOLVER = "ResolverConfig, nameservers: [{address: 203.0.113.200}]";
+const { signal } = new AbortController();
+
+/** Node "a" is tested, and "b" and "c" are its peers. */
+async function startCluster(refusal?: string) {
+  const pods = Object.assign(new BarePodTable(), { refusal });
+  const parse = (fields: string[]) =>
+    [...fields, ...BASE].flatMap((each) => parseDocuments(`{apiVersion: v1alpha1, kind: ${each}}`));
+  const configs = new Map(["a", "b", "c"].map((name) => [name, parse([])]));
+  const world = { nowMs: 0, changes: 0, isApiDown: false };
+  for (const [at, name] of [...configs.keys()].entries()) {
+    const address = `10.0.0.${at + 1}`;
+    pods.hosts.add({
+      address,
+      nodeName: () => name,
+      documents: () => configs.get(name) ?? [],
+      sandboxError: () => undefined,
+      pull: () => Promise.resolve(undefined),
+      connects: (_, port) => admits(configs.get("a") ?? [], address, port),
+    });
+  }
+  const ports = {
+    // The pod network needs no other Talos call.
+    talos: {
+      probeDns: ({ machineId }: ProbeNode["target"], host: string) =>
+        Promise.resolve(lookupError(configs.get(machineId) ?? [], host) ?? ""),
+    } as unknown as ProbePorts["talos"],
+    kubernetes: probeClientOf(pods, () => {
+      if (world.isApiDown) throw new CodedError("unavailable", "no answer");
+    }),
+    clock: { nowMs: () => world.nowMs },
+  };
+  const nodeOf = (name: string): ProbeNode => ({
+    name,
+    target: { machineId: name, address: "", boot: "" },
+    isControlPlane: false,
+  });
+  const others = new Map([["b", true], ["c", true]]);
+  const subject = {
+    node: nodeOf("a"),
+    peers: ["b", "c"].map(nodeOf),
+    others,
+    cluster: {} as KubernetesTarget,
+    documents: parseDocuments("{version: v1alpha1, machine: {ca: {crt: eA==, key: '******'}}}"),
+    image: "registry.example/kubelet:1",
+    isDrained: false,
+  };
+  const runner = createProbeRunner(ports, "test");
+  let probes = await listNetworkProbes(ports, subject, signal);
+  const run = async (kind: ProbeAction["kind"], seconds = 30): Promise<Probe[]> => {
+    for (const endMs = world.nowMs + seconds * 1_000; world.nowMs < endMs; world.nowMs += 5_000) {
+      probes = await runner.run({ kind, probes, run: String(world.changes) }, subject, signal);
+    }
+    return probes;
+  };
+  strictEqual((await run("baseline")).some(lacksBaseline), false);
+  const configure = (node: string, ...fields: string[]): void => {
+    configs.set(node, parse(fields));
+    world.changes++;
+    probes = probes.map(reopen);
+  };
+  return { pods, world, others, run, configure, cleanUp: () => runner.cleanUp(subject, signal) };
+}
+
+const closing = (protocol: string, ports: string): string =>
+  `NetworkRuleConfig, name: a, portSelector: {protocol: ${protocol}, ports: [${ports}]}, ingress: [{subnet: 10.0.0.3/32}]`;
+
+const BAD_SETTINGS = [
+  ["SysctlConfig, params: {net.ipv4.ip_forward: '0'}", /a running pod cannot reach a pod on b/],
+  [
+    "SysctlConfig, params: {net.bridge.bridge-nf-call-iptables: '0'}",
+    /its own node through a new Service/,
+  ],
+  ["KubePrismConfig, port: 7446", /through a new Service/],
+  ["KubeletConfig, clusterDNS: [10.96.0.53]", /a new pod cannot resolve kubernetes.default.svc/],
+  ["KubeNetworkConfig, dnsDomain: other.local", /cannot resolve kubernetes.default: /],
+  ["ResolverConfig, hostDNS: {enabled: true}", /as CoreDNS does, cannot resolve registry.example/],
+  [closing("udp", "4789"), /cannot reach a pod on b/],
+  [closing("tcp", "30000-32767"), /^probe "connect": .*NodePort/],
+] as const;
+
+for (const [setting, expected] of BAD_SETTINGS) {
+  Deno.test(`the probes fail with ${setting}, and all pass after its revert`, async () => {
+    const { pods, run, configure, cleanUp } = await startCluster();
+    configure("a", setting);
+    match(describeFailure(await run("result")), expected);
+    configure("a");
+    deepStrictEqual((await run("result")).filter((each) => isOpen(each) || isUntested(each)), []);
+    deepStrictEqual([await cleanUp(), pods.size], [true, 0]);
+  });
+}
+
+Deno.test("a refused pod is untested before the change, and a failure after it", async () => {
+  const refused = await (await startCluster("denied by a policy")).run("result");
+  deepStrictEqual([refused.every(isUntested), refused.some(isOpen)], [true, false]);
+  const { pods, run } = await startCluster();
+  pods.refusal = "denied by a policy";
+  match(describeFailure(await run("result")), /a pod does not start .*denied by a policy/);
+});
+
+Deno.test("an outage that other nodes have too is no failure, and no endless wait", async () => {
+  const { run, configure } = await startCluster();
+  for (const node of ["a", "b", "c"]) configure(node, DEAD_RESOLVER);
+  match(describeOpen(await run("result")), /^the probes wait for an outage elsewhere/);
+  const probes = await run("result", 400);
+  deepStrictEqual(probes.filter(isOpen), []);
+  deepStrictEqual(probes.filter(isUntested).map(({ test }) => test), [
+    "node-resolver",
+    "new-node-resolver",
+  ]);
+});
+
+Deno.test("a peer that goes down fails no probe", async () => {
+  const { pods, others, run } = await startCluster();
+  for (const host of pods.hosts) if (host.nodeName() === "c") pods.hosts.delete(host);
+  match(describeOpen(await run("result")), /^the probes wait for an outage elsewhere/);
+  others.set("c", false);
+  deepStrictEqual((await run("result")).filter(isOpen), []);
+});
+
+Deno.test("without the Kubernetes API, the probes neither pass nor fail", async () => {
+  const { world, run, cleanUp } = await startCluster();
+  world.isApiDown = true;
+  const probes = await run("result", 400);
+  deepStrictEqual([probes.every(isOpen), describeFailure(probes), await cleanUp()], [
+    true,
+    "",
+    false,
+  ]);
+});
+
+Deno.test("a node that has passed is probed again", async () => {
+  const { pods, run } = await startCluster();
+  await run("result");
+  pods.network.isolated.add("a");
+  match(describeFailure(await run("watch")), /cannot reach a pod/);
+  pods.network.isolated.clear();
+  strictEqual(describeFailure(await run("watch")), "");
+});
