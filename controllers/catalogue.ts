@@ -54,6 +54,7 @@ import { kubernetesUpgradeStatusController } from "./kubernetes/upgrade/status.t
 import { silenceStatusController } from "./notifications/silence_status.ts";
 import { type NotificationPorts, targetStatusController } from "./notifications/target_status.ts";
 import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
+import { podRestartStatusController } from "./rotation/pod_restart_status.ts";
 import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
 import { clusterConfigVersionController } from "./cluster/cluster_config_version.ts";
@@ -225,6 +226,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     talosConfigController(adapters),
     ...backupControllers(adapters),
     secretRotationController(adapters),
+    podRestartStatusController(adapters),
     clusterSecretsRotationStatusController(),
     clusterEndpointController(),
     loadBalancerConfigController(adapters.balancerAddresses),

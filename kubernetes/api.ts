@@ -17,6 +17,7 @@ import {
 } from "./caller.ts";
 import { createExec } from "./exec.ts";
 import { type NetworkProbeCalls, networkProbeCalls } from "./network_probe.ts";
+import { type CaRotationCalls, caRotationCalls } from "./ca_rotation.ts";
 import { type JobCalls, jobCalls } from "./jobs.ts";
 import { type NodeEvidence, type NodeQuery, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
@@ -62,7 +63,7 @@ export type Eviction =
 
 /** All methods except `health` throw a `CodedError`, with `unavailable` on a timeout. */
 export interface KubernetesApi
-  extends JobCalls, NetworkProbeCalls, NodeMetadataCalls, ProbePodCalls {
+  extends CaRotationCalls, JobCalls, NetworkProbeCalls, NodeMetadataCalls, ProbePodCalls {
   /** Checks whether the API is ready. An API that hangs is reported as not ready within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   /** A node, its Lease, and the mirror pods of the named control plane components. */
@@ -119,7 +120,8 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     listNodes: async (target, options) =>
       (await listObjects(caller, target, "/api/v1/nodes?", options)).objects.map(readNode),
     list: async (target, path, options) =>
-      (await listObjects(caller, target, `${path}?`, options)).objects,
+      (await listObjects(caller, target, `${path}${path.includes("?") ? "&" : "?"}`, options))
+        .objects,
     watch: (target, path, { signal }) => watchObjects(caller, target, path, { clock, signal }),
     setUnschedulable: async (target, node, isUnschedulable, options) => {
       const reply = await caller.call(target, {
@@ -133,6 +135,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     listPods: (target, node, options) => listPods(caller, target, node, options),
     listLeavingPods: async (target, node, options) =>
       (await listPods(caller, target, node, options)).filter(isEvictedByDrain),
+    ...caRotationCalls(caller),
     ...jobCalls(caller),
     ...nodeMetadataCalls(caller),
     ...probePodCalls(caller),

@@ -54,10 +54,7 @@ import { RISK_TYPES } from "./risk/catalogue.ts";
 import { VERIFICATION_TYPES } from "./config/config_verification.ts";
 import { AppliedPatches, ConfigRollback } from "./config/config_rollback.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
-import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
-import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
-import { SecretRotation } from "./rotation/secret_rotation.ts";
-import { ClusterSecretsRotationStatus } from "./rotation/cluster_secrets_rotation_status.ts";
+import { ROTATION_TYPES } from "./rotation/catalogue.ts";
 import { EtcdBackup } from "./backup/etcd_backup.ts";
 import { RestoreCheck } from "./backup/restore_check.ts";
 import { ENCRYPTION_TYPES } from "./encryption/catalogue.ts";
@@ -220,10 +217,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   GitSource,
   GitSourceStatus,
   EtcdBackup,
-  ClusterSecretsRotationStatus,
-  SecretRotation,
-  RotateKubernetesCA,
-  RotateTalosCA,
+  ...ROTATION_TYPES,
   ClusterStatus,
   ClusterTaint,
   ...HANDOVER_TYPES,

@@ -106,8 +106,9 @@ export async function findBlockers(
     const { labels } = member.metadata;
     const facts = await readInputs(OF_MACHINE, member, reader);
     const why = whyBehind(member, facts, rotation);
-    if (why !== undefined) blockers.push(why);
     const isAsked = !areWorkersBehind || LABEL_CONTROL_PLANE_ROLE in labels;
+    // Pods lose the Kubernetes API in this step, so a worker that is down must not delay their restart.
+    if (why !== undefined && (isAsked || rotation.authority === "os")) blockers.push(why);
     if (isAsked && facts.target !== undefined) targets.push(facts.target);
   }
   if (blockers.length > 0) return blockers.sort((a, b) => orderOf(a) - orderOf(b));

@@ -15,6 +15,8 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import { instantMs, type Metadata, type Resource, writtenMs } from "../../cosi/resource.ts";
+import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { PodRestartStatusSpec_Phase as PodPhase } from "../../proto/gen/batuta/rotation_pb.ts";
 import {
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Status as Status,
@@ -27,9 +29,11 @@ import {
   isKubernetesUpgrading,
   KubernetesRollout,
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
 import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
 import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
@@ -60,6 +64,7 @@ const INPUTS = {
   rollout: one(KubernetesRollout),
   recovery: one(EtcdRecoveryStatus),
   taint: one(ClusterTaint),
+  pods: one(PodRestartStatus),
   sources: BLOCKER_SOURCES,
 };
 
@@ -109,14 +114,21 @@ export function secretRotationController(
 }
 
 function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
-  const { current, blockers, shown } = facts;
+  const { current, shown } = facts;
   const rotation = rotationOf(current);
   if (current === undefined || rotation === undefined) return planBeginning(cluster, facts);
   const { authority, step } = rotation;
+  const podWait = authority === "k8s" && facts.blockers.length === 0
+    ? findPodWait(step, facts)
+    : undefined;
+  const [blockers, awaitsPods] = podWait ? [[podWait], true] : [facts.blockers, false];
   const at = (
     { name: rotationStep, phase }: Step,
     blockers = "",
-  ) => ({ kind: "write", spec: { ...current.spec, phase, rotationStep, blockers } } as const);
+  ) => ({
+    kind: "write",
+    spec: { ...current.spec, phase, rotationStep, blockers, awaitsPods },
+  } as const);
   const [first] = blockers;
   if (first !== undefined) {
     const more = blockers.length - NAMED_BLOCKERS;
@@ -137,6 +149,18 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
   // Clearing the spec deletes the private key of the old CA.
   const ended = { kind: "write", spec: { started: current.spec.started } } as const;
   return { ...(next === undefined ? ended : at(next)), retryAfterMs: 0 };
+}
+
+/** The control planes switch after the probes' baseline, and the workers after the restarts. */
+function findPodWait({ name }: Step, { current, pods }: RotationFacts): Reason | undefined {
+  const own = pods?.spec.rotation === (current?.spec.started.k8s?.request ?? "")
+    ? pods.spec
+    : undefined;
+  const needed = name === RotationStep.ACCEPT ? PodPhase.PREPARED : PodPhase.DONE;
+  if (own !== undefined && own.phase >= needed) return undefined;
+  return own?.reason
+    ? storedReason(own.reasonCode, own.reason)
+    : OperationReason.CARotationInProgress("preparing the restart of the system pods");
 }
 
 function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {

@@ -4,12 +4,15 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
+import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { PodRestartStatusSpec_Phase as Phase } from "../../proto/gen/batuta/rotation_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
 import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
 import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
@@ -18,15 +21,17 @@ import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
 import { talosConfigController } from "../cluster/talos_config.ts";
 import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./secret_rotation.ts";
+import { withoutPods } from "./testing.ts";
 
 /** A cluster without machines, so that nothing blocks a step. */
-function start(): Harness {
+function start(others = [withoutPods()]): Harness {
   const unasked = () => Promise.reject(new Error("There are no machines"));
   const ports = { clock: systemClock, visit: unasked, kubernetes: { health: unasked } };
   const harness: Harness = startHarness(
     clusterSecretsController(ports),
     talosConfigController(ports),
     clusterSecretsRotationStatusController(),
+    ...others,
     secretRotationController({
       ...ports,
       teardown: { tearDown: (type) => harness.teardown(type, "c") },
@@ -86,4 +91,28 @@ Deno.test("the taint is removed only when both CAs are newer than the last crede
     "c",
     ({ metadata }) => strictEqual(metadata.phase, "tearingDown"),
   );
+});
+
+Deno.test("the Kubernetes CA is switched after a baseline, and dropped after the restarts", async () => {
+  await using harness = start([]);
+  await createCluster(harness);
+  await harness.create(PodRestartStatus, "c", { rotation: "earlier", phase: Phase.DONE });
+  await harness.create(RotateKubernetesCA, "c", {});
+  for (
+    const [step, phase] of [[RotationStep.ACCEPT, Phase.PREPARED], [
+      RotationStep.ISSUE_FIRST,
+      Phase.DONE,
+    ]] as const
+  ) {
+    const { spec } = await harness.eventually(
+      SecretRotation,
+      "c",
+      ({ spec }) => ok(spec.awaitsPods && spec.rotationStep === step),
+    );
+    await harness.update(PodRestartStatus, "c", {
+      rotation: spec.started.k8s?.request ?? "",
+      phase,
+    });
+  }
+  await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
 });

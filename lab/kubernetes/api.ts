@@ -34,6 +34,8 @@ export interface KubernetesState {
   readonly nodes: NodeTable;
   readonly pods: PodTable;
   readonly objects?: ObjectTable;
+  /** The `ca.crt` of new pods. Talos gives the controller manager only the issuing CA. */
+  readonly podCa?: string;
   /** Whether etcd answers. */
   isHealthy(): boolean;
   /** The Kubernetes version, with the `v` prefix. */
@@ -81,6 +83,9 @@ export function answerKubernetes(
   if (method === "GET" && path === "/apis/storage.k8s.io/v1/volumeattachments") {
     // Emulated pods have no volumes.
     return json(200, { kind: "VolumeAttachmentList", apiVersion: "storage.k8s.io/v1", items: [] });
+  }
+  if (method === "GET" && path.endsWith("/configmaps/kube-root-ca.crt")) {
+    return json(200, { kind: "ConfigMap", apiVersion: "v1", data: { "ca.crt": state.podCa } });
   }
   const leased = state.nodes.find(NODE_LEASE.exec(path)?.[1] ?? "");
   if (method === "GET" && leased !== undefined) {

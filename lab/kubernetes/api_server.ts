@@ -175,6 +175,7 @@ async function serveClient(
       pods: cluster.pods,
       isHealthy: () => cluster.etcd.hasQuorum(),
       objects: cluster.objects,
+      podCa: authorityOf(boot).crt,
       version: versionOf(boot.kubernetes.pods.get("kube-apiserver")?.image ?? ""),
       leaseIntervalMs: scaled(boot, REAL_MS.nodeLeaseRenewal),
       nowMs: () => core.clock.nowMs(),

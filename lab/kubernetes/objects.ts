@@ -28,6 +28,7 @@ const RBAC = "rbac.authorization.k8s.io";
 const KINDS: Readonly<Record<string, readonly string[]>> = {
   "/api/v1": ["ConfigMap", "Namespace", "Secret", "Service", "ServiceAccount"],
   "/apis/apps/v1": ["DaemonSet", "Deployment"],
+  "/apis/discovery.k8s.io/v1": ["EndpointSlice"],
   [`/apis/${RBAC}/v1`]: ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"],
 };
 

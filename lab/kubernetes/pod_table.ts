@@ -89,6 +89,8 @@ export class PodTable {
   readonly #nodes: NodeTable;
   readonly #deployments = new Set<Deployment>([DNS]);
   readonly #replicas = new Map<string, Replica>();
+  /** The DaemonSet pods that have replaced evicted ones, by name. */
+  readonly #recreated = new Map<string, Pick<PodRecord, "uid" | "createdMs">>();
   readonly #nowMs: () => number;
   #next = 1;
 
@@ -109,7 +111,7 @@ export class PodTable {
     const onNodes = this.#nodes.list().flatMap((node) => [
       ...(node.spec.isControlPlane ? STATIC : []).map((name) => podOf(name, node, "Node")),
       ...DAEMONS.map((name) => podOf(name, node, "DaemonSet")),
-    ]);
+    ]).map((pod) => ({ ...pod, ...this.#recreated.get(pod.name) }));
     return [...onNodes, ...[...this.#replicas.values()].map(({ pod }) => pod)];
   }
 
@@ -119,6 +121,9 @@ export class PodTable {
     if (pod === undefined) return { kind: "notFound" };
     const replica = this.#replicas.get(pod.uid);
     // Static pods and DaemonSet pods are recreated immediately.
+    if (pod.owner === "DaemonSet") {
+      this.#recreated.set(name, { uid: crypto.randomUUID(), createdMs: this.#nowMs() });
+    }
     if (replica === undefined) return { kind: "evicted" };
     const { deployment } = replica;
     if (deployment.evictionError !== undefined) return { kind: deployment.evictionError };

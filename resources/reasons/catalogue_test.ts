@@ -51,6 +51,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EarlierUpgradeUnfinished ManifestsLeftToApply
     DisruptionBudgetExhausted HealthCheckFailed
     CordonUnknown
+    DisabledAddonsRunning PodsPredateCA
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
@@ -75,7 +76,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
-    TaintNotInEffect
+    TaintNotInEffect PodRestartStalled
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
     WireGuardKeyRevoked
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff

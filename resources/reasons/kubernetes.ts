@@ -52,6 +52,16 @@ export const KubernetesReason = defineReasons({
     nextStep: "Review the differences in the bootstrap manifests and apply them.",
     command: "batuta ctl cluster manifests <cluster>",
   },
+  DisabledAddonsRunning: {
+    severity: "blocked",
+    message: (names: string) =>
+      `these DaemonSets are disabled in the configuration, but still run in kube-system: ${names}`,
+    description:
+      "Talos deletes no manifests, and the server does not delete them without your approval.",
+    nextStep:
+      "When their replacement is ready, apply the bootstrap manifests or delete the DaemonSets.",
+    command: "batuta ctl cluster manifests <cluster>",
+  },
   BootstrapManifestsUnknown: {
     severity: "progress",
     message: (error: string) => error,

@@ -77,6 +77,21 @@ export const OperationReason = defineReasons({
       "Reconnect, unlock or fix the machine, or remove it from the cluster, so that the CA rotation can continue.",
     command: "batuta ctl cluster status <cluster>",
   },
+  PodRestartStalled: {
+    severity: "actionRequired",
+    message: (detail: string) => detail,
+    description:
+      "A Kubernetes CA rotation cannot restart a system pod, or its node fails a check afterwards.",
+    nextStep: "Fix or delete the pod. Until then, the remaining nodes see no change of a Service.",
+  },
+  PodsPredateCA: {
+    severity: "blocked",
+    message: (pods: string) =>
+      `these pods started before the Kubernetes CA was rotated, and may no longer trust the API: ${pods}`,
+    description: "Most programs read ca.crt only when they start. This is reported for one day.",
+    nextStep: "Restart the pods that call the Kubernetes API.",
+    command: "batuta ctl get podrestartstatuses <cluster> -o yaml",
+  },
   KubernetesUpgradeInProgress: {
     severity: "progress",
     message: (step: string) => step,

@@ -135,6 +135,11 @@ async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"):
   const after = await readCas(context, section);
   ok(after.length === 1, `the machines use ${after.length} different CAs`);
   notDeepStrictEqual(after, before, "the CA has not changed");
+  if (ca === "talos-ca" || context.application === undefined) return;
+  // A kube-proxy with the old CA keeps routing, but never learns the addresses of new pods.
+  for (const verb of ["restart", "status"]) {
+    await context.kubectl(["rollout", verb, "--namespace=acceptance", "deployment/web"]);
+  }
 }
 
 async function upgradeKubernetes(context: StepContext): Promise<void> {

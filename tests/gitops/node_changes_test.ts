@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Changes the labels, taints and name of a running worker through the plain state API.
+// Changes a running worker's labels, taints and name, the Kubernetes CA, and kube-proxy.
 
 import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from "node:assert/strict";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
@@ -13,6 +13,7 @@ import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts"
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
 import { type Site, startPipeline } from "./site.ts";
 
@@ -105,7 +106,41 @@ async function renameWorker(site: Site): Promise<void> {
   notEqual(nodeOf(site)?.spec.bootId, bootId);
 }
 
-Deno.test("changes of a worker's Node", async (t) => {
+async function disableProxy(site: Site): Promise<void> {
+  const data = "cluster: {proxy: {disabled: true}}";
+  const { out, errors } = await site.ctl(
+    `patch create proxy -c ${CLUSTER} --machine ${site.plane.uuid} -f - --yes`,
+    data,
+  );
+  match(out + errors, /DaemonSet kube-proxy keeps running/);
+  const isReported = () =>
+    listResources(site.server.state, ControllerWait).some(({ spec }) =>
+      spec.code === "DisabledAddonsRunning"
+    );
+  await site.until("it is reported", isReported);
+  clusterOf(site).objects.all.delete("DaemonSet/kube-system/kube-proxy");
+  await site.until("it is gone", () => !isReported());
+}
+
+async function rotateCa(site: Site): Promise<void> {
+  const { pods } = clusterOf(site);
+  const list = (isSystem: boolean) =>
+    new Set(
+      pods.list().filter(({ namespace, owner }) =>
+        owner !== "Node" && isSystem === (namespace === "kube-system")
+      ).map(({ uid }) => uid),
+    );
+  const [system, others] = [list(true), list(false)];
+  const { code, out, errors } = await site.ctl(
+    `cluster rotate ${CLUSTER} kubernetes-ca --yes --timeout 4m`,
+  );
+  equal(code, 0, out + errors);
+  deepEqual([list(true).size, list(true).intersection(system).size, list(false)], [6, 0, others]);
+  match(out, /started before the rotation:\n {2}shop\//);
+  doesNotMatch(out, /Untested/);
+}
+
+Deno.test("the server completes the changes that Talos leaves unfinished", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startPipeline(cleanup, { risks: { requireAcknowledgement: true } });
   await createCluster(site.admin.state, [site.plane.uuid], [site.worker.uuid]);
@@ -116,7 +151,9 @@ Deno.test("changes of a worker's Node", async (t) => {
   const steps = {
     "the server sets a role and a taint after a drain, and removes them": taintWorker,
     "one host name for all machines, and a foreign subnet, are refused": refuseForAll,
+    "a CA rotation restarts the system pods, and names the others": rotateCa,
     "a renamed worker is drained and rebooted": renameWorker,
+    "a disabled kube-proxy is reported until it is deleted": disableProxy,
   };
   for (const [name, step] of Object.entries(steps)) {
     await site.settle();

@@ -2,15 +2,20 @@
 
 /** `batuta ctl cluster rotate`. @module */
 
+import { codeOf } from "../../../base/errors.ts";
+import { listedNames } from "../../../base/words.ts";
+import type { State } from "../../../cosi/state/state.ts";
 import { findResource, putResource } from "../../../cosi/typed.ts";
 import { SecretRotationSpec_Component as Component } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { PodRestartStatus } from "../../../resources/rotation/pod_restart_status.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
 import { getCluster } from "./list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
+import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { withTimeout } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
@@ -30,7 +35,10 @@ const CAS = [
     type: RotateKubernetesCA,
     component: Component.KUBERNETES_CA,
     after:
-      "restart the pods that call the Kubernetes API, because they read ca.crt only at startup",
+      "restart your own pods that call the Kubernetes API, because they read ca.crt only at startup",
+    during: [
+      "kube-proxy, the CNI and CoreDNS are restarted node by node; until then, a node sees no change of a Service",
+    ],
   },
 ];
 
@@ -53,7 +61,7 @@ export async function runClusterRotate(
     if (before?.spec.component !== ca.component) {
       confirm({
         question: `Rotate the ${ca.name} CA of cluster "${id}"?`,
-        effects: [`afterwards, ${ca.after}`],
+        effects: [...ca.during ?? [], `afterwards, ${ca.after}`],
       }, options);
       await putResource(state, ca.type, {
         id,
@@ -73,5 +81,23 @@ export async function runClusterRotate(
         }, signal),
     );
     console.log(`CA rotated; ${ca.after}`);
+    if (ca.component === Component.KUBERNETES_CA) await printOldPods(state, id);
   });
+}
+
+async function printOldPods(state: State, id: string): Promise<void> {
+  const status = await findResource(state, PodRestartStatus, id).catch((error) => {
+    // An older server does not have the type.
+    if (codeOf(error) === undefined) throw error;
+  });
+  const { oldPods = [], oldPodCount = 0, untestedNodes = [] } = status?.spec ?? {};
+  const lines = [
+    ...oldPodCount > 0 ? ["These pods started before the rotation:"] : [],
+    ...oldPods.map((name) => `  ${name}`),
+    ...oldPodCount > oldPods.length ? [`  and ${oldPodCount - oldPods.length} more`] : [],
+    ...untestedNodes.length > 0
+      ? [`Untested: the pod network of ${listedNames(untestedNodes)}`]
+      : [],
+  ];
+  await writeOutput(lines.map((line) => `${line}\n`).join(""));
 }

@@ -10,6 +10,7 @@ import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type Found, one, outside, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import { instantMs } from "../../../cosi/resource.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
@@ -18,9 +19,11 @@ import { ANNOTATION_OUT_OF_SYNC, LABEL_CLUSTER } from "../../../resources/labels
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import { BOOTSTRAP_DRY_RUN, BOOTSTRAP_INPUTS, readBootstrapManifests } from "./bootstrap.ts";
+import { ADDON_INPUTS, findAddons } from "./disabled_addons.ts";
 
 interface Ports {
   readonly clock: Clock;
+  readonly kubernetes: Pick<KubernetesApi, "list">;
   readonly manifests: ManifestApi;
   readonly kubernetesCalls: KubernetesCalls;
 }
@@ -42,6 +45,7 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
     primary: KubernetesRollout,
     inputs: {
       ...BOOTSTRAP_INPUTS,
+      ...ADDON_INPUTS,
       current: quiet(one(KubernetesUpgradeManifestStatus)),
       nowMs: outside(() => ports.clock.nowMs()),
     },
@@ -49,35 +53,40 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
     keepsPrimary: false,
     gather: async ({ metadata: { id }, spec }, reader, { inputs: { current, nowMs }, signal }) => {
       const last = lastComparison(current, spec.version);
+      const own = await findAddons(id, current?.spec.addons ?? [], reader, { ...ports, signal });
       if (spec.knownVersions.length === 0 || spec.activity !== "") {
-        return { comparison: { ...IN_SYNC, atMs: 0, version: "" } };
+        return { own, comparison: { ...IN_SYNC, atMs: 0, version: "" } };
       }
       const isDue = ports.manifests.changedMs(id) >= last.atMs || last.version !== spec.version ||
         nowMs - last.atMs > (last.lastFatalError ? AFTER_FAILURE_MS : COMPARE_EVERY_MS);
       const found = isDue && await compare(id, reader, ports, signal);
-      return { comparison: found ? { ...found, atMs: nowMs, version: spec.version } : last };
+      return { own, comparison: found ? { ...found, atMs: nowMs, version: spec.version } : last };
     },
     plan: (
       { metadata: { id }, spec },
-      { current, comparison: { atMs, version, objects, outOfSync, lastFatalError } },
+      { current, own, comparison: { atMs, version, objects, outOfSync, lastFatalError } },
     ): Plan<typeof KubernetesUpgradeManifestStatus> => {
       const waiting = lastFatalError !== ""
         ? KubernetesReason.BootstrapManifestsUnknown(lastFatalError)
         : outOfSync > 0 && KubernetesReason.BootstrapManifestsOutOfSync(outOfSync, objects);
       const isSynced = spec.knownVersions.length === 0 || atMs > 0 && !waiting ||
         current?.spec.syncedVersion === spec.version;
+      const reason = waiting ||
+        own.disabledAddons.length > 0 &&
+          KubernetesReason.DisabledAddonsRunning(own.disabledAddons.join(", "));
       return {
         kind: "write",
         labels: { [LABEL_CLUSTER]: id },
         annotations: objects === "" ? {} : { [ANNOTATION_OUT_OF_SYNC]: objects },
         spec: {
+          ...own,
           outOfSync,
           lastFatalError,
           comparedAt: atMs === 0 ? undefined : timestampFromMs(atMs),
           comparedVersion: version,
           syncedVersion: isSynced ? spec.version : "",
         },
-        ...(waiting ? { waiting, retryAfterMs: REQUEUE_MS } : {}),
+        ...(reason ? { waiting: reason, retryAfterMs: REQUEUE_MS } : {}),
       };
     },
   });

@@ -9,7 +9,7 @@ import { findSubnetOverlaps, findUnmatchedSubnets } from "./node_addresses.ts";
 import { findNodeRisks } from "./node_change.ts";
 import type { NodeFacts } from "./node_facts.ts";
 import { duplicateNameRisk } from "./node_name.ts";
-import { findSettingRisks } from "./settings.ts";
+import { findSettingRisks, RUNNING_FLANNEL } from "./settings.ts";
 import type { ConfigSummary } from "./summary.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
 import {
@@ -34,6 +34,8 @@ export interface ConfigRiskFacts {
   /** What the control planes run; absent until the cluster is bootstrapped. */
   readonly controlPlanes?: readonly ConfigSummary[] | undefined;
   readonly peers?: readonly Peer[];
+  /** Flannel is disabled, but has not been deleted. */
+  readonly runsFlannel?: boolean | undefined;
   readonly node?: NodeFacts;
   /** The wanted node name, if another member has or wants it. */
   readonly takenName?: string | undefined;
@@ -68,7 +70,9 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
   const { node, takenName } = facts;
   const own = volumes && applied;
   const deployer = isControlPlane ? wanted : controlPlanes?.[0];
-  const running = controlPlanes?.map(({ settings }) => settings);
+  const running = controlPlanes?.map(({ settings }) => settings).concat(
+    facts.runsFlannel ? [RUNNING_FLANNEL] : [],
+  );
   const risks = [
     ...lockouts,
     ...facts.isUnsigned

@@ -163,6 +163,7 @@ Deno.test("a running cluster keeps its subnets, domain, CNI and issuer", () => {
   const ownCni = ["cluster: {network: {cni: {name: none}}}"];
   match(risksOf(ownCni, []), /the CNI changes from your own to Flannel/);
   strictEqual(risksOf([], ownCni), "");
+  strictEqual(risksOf(ownCni, [], { runsFlannel: true }), "");
   const issuers = (
     list: string,
   ) => [`cluster: {apiServer: {extraArgs: {service-account-issuer: [${list}]}}}`];

@@ -72,3 +72,17 @@ export function networkOf(documents: Documents, field: keyof typeof NETWORK_DEFA
   );
   return values.length > 0 ? values : [NETWORK_DEFAULTS[field]];
 }
+
+/** The name of Talos's DaemonSet of Flannel. */
+export const FLANNEL = "kube-flannel";
+
+/** The DaemonSets that a control plane deploys. */
+export function addonsOf(documents: Documents): string[] {
+  if (!isControlPlane(documents)) return [];
+  const hasProxy = valueOf(documents, "KubeProxyConfig", "enabled") !== false &&
+    mainValueOf(documents, "cluster.proxy.disabled") !== true;
+  return [
+    ...flannelPortOf(documents) === undefined ? [] : [FLANNEL],
+    ...hasProxy ? ["kube-proxy"] : [],
+  ];
+}

@@ -26,6 +26,7 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_boots
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -40,6 +41,7 @@ import { findLastChange } from "../../config/apply/last_change.ts";
 import { ROLLBACK_HOLD } from "../../incident/rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk.ts";
 import { findConfigRisks } from "./config_risks.ts";
+import { FLANNEL } from "./fields.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
@@ -54,6 +56,7 @@ const SOURCES = {
   others: lookup(
     ClusterMachine,
     ClusterMachineConfigStatus,
+    KubernetesUpgradeManifestStatus,
     TalosSecurityState,
   ),
   node: NODE_SOURCES,
@@ -172,6 +175,7 @@ export async function readConfigRisks(
     labels: { [LABEL_CACHED_MACHINE]: id },
   });
   const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
+  const manifests = await reader.find(KubernetesUpgradeManifestStatus, cluster);
   return findConfigRisks({
     wanted,
     applied,
@@ -182,6 +186,7 @@ export async function readConfigRisks(
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
     node: await readNodeFacts(machine, reader),
+    runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
     takenName: await findTakenName(machine, wanted.naming, reader),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
@@ -242,7 +247,7 @@ const OF_MEMBERS = {
   configs: unread(many(ClusterMachineConfig, LABEL_CLUSTER)),
   statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
-  others: lookup(TalosSecurityState),
+  others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,
 };
 

@@ -160,6 +160,9 @@ const SETTINGS: readonly Setting[] = [{
   allows: (before) => before.length === 0,
 }, flagSetting("etcd-prefix", "the API no longer finds any existing object")];
 
+/** What a cluster runs for as long as the DaemonSet of a disabled Flannel exists. */
+export const RUNNING_FLANNEL: Settings = new Map([["the CNI", ["Flannel"]]]);
+
 /** Reads the settings of a configuration. */
 export function settingsOf(documents: Documents): Settings {
   return new Map(

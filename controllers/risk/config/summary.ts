@@ -6,7 +6,7 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/apply/config_text.ts";
-import { flannelPortOf, isControlPlane } from "./fields.ts";
+import { addonsOf, flannelPortOf, isControlPlane } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
 import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
@@ -21,6 +21,7 @@ export interface ConfigSummary {
   readonly volumes: ConfiguredVolumes;
   readonly settings: Settings;
   readonly firewall: Firewall;
+  readonly addons: readonly string[];
   readonly naming: Naming;
   readonly addressing: Addressing;
   readonly node: NodeMetadata;
@@ -46,6 +47,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     volumes: volumesOf(documents),
     settings: settingsOf(documents),
     firewall: firewallOf(documents),
+    addons: addonsOf(documents),
     naming: namingOf(documents),
     addressing: addressingOf(documents),
     node: nodeMetadataOf(documents),

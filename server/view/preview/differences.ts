@@ -54,7 +54,7 @@ import {
   readerOf,
   stayingIn,
 } from "./context.ts";
-import { describeNodeMetadata } from "./node_metadata.ts";
+import { listLeftByTalos } from "./left_by_talos.ts";
 import type { PredictedRisk } from "./risks.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
@@ -250,7 +250,7 @@ async function compare(
     const changes = changedSettings(before, after);
     const settings = before === "" ? [] : changes;
     const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
-    return { warnings: [...warnings, ...describeNodeMetadata(before, after)], settings };
+    return { warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
   };
   return { diff: diffTexts(before, after) || ONLY_SECRETS, data: made.data, analyze };
 }

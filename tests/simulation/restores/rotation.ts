@@ -14,6 +14,7 @@ import { clusterSecretsController } from "../../../controllers/cluster/cluster_s
 import { talosConfigController } from "../../../controllers/cluster/talos_config.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterSecretsRotationStatusController } from "../../../controllers/rotation/cluster_secrets_rotation_status.ts";
+import { withoutPods } from "../../../controllers/rotation/testing.ts";
 import { secretRotationController } from "../../../controllers/rotation/secret_rotation.ts";
 import { credentialsOf } from "../../../controllers/talos/target.ts";
 import { openState } from "../../../cosi/state/core.ts";
@@ -121,6 +122,7 @@ async function begin(server: CrashingServer, members: Members): Promise<void> {
     talosConfigController({ clock }),
     clusterMachineConfigController({ factoryHost: "factory.example", template: undefined }),
     clusterSecretsRotationStatusController(),
+    withoutPods(),
     secretRotationController({
       clock,
       teardown: createTeardownPort(server.state),

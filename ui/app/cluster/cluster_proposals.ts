@@ -170,7 +170,7 @@ const CA_TYPES = {
   Kubernetes: {
     type: RotateKubernetesCA,
     after:
-      "After the rotation, restart pods that call the Kubernetes API: they still trust the old ca.crt.",
+      "The rotation restarts kube-proxy, the CNI and CoreDNS. Restart your own pods that call the Kubernetes API afterwards.",
   },
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Says which labels and taints the server sets or removes for workers. @module */
+/** Names the parts of a configuration change that Talos does not carry out itself. @module */
 
 import { summarizeRedacted } from "../../../controllers/risk/config/summary.ts";
 import { formatTaint, restrictedOf } from "../../../talos/config/node_metadata.ts";
@@ -16,12 +16,23 @@ function listRestricted(redacted: string): Set<string> {
   );
 }
 
-/** Compares two redacted configurations. */
-export function describeNodeMetadata(before: string, after: string): string[] {
+function describeNodeMetadata(before: string, after: string): string[] {
   const [old, wanted] = [listRestricted(before), listRestricted(after)];
   return Object.entries({ sets: wanted.difference(old), removes: old.difference(wanted) })
     .filter(([, items]) => items.size > 0)
     .map(([verb, items]) =>
       `the server ${verb} ${[...items].join(", ")}, which Kubernetes forbids a worker to do`
     );
+}
+
+/** Compares two redacted configurations. */
+export function listLeftByTalos(before: string, after: string): string[] {
+  const { addons } = summarizeRedacted(after);
+  return [
+    ...describeNodeMetadata(before, after),
+    ...summarizeRedacted(before).addons.filter((name) => !addons.includes(name))
+      .map((name) =>
+        `the DaemonSet ${name} keeps running until you delete it: see "batuta ctl cluster manifests"`
+      ),
+  ];
 }
