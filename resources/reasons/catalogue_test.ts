@@ -19,6 +19,7 @@ const ALL = REASON_AREAS.flatMap(({ reasons }) => reasons);
 /** Operators alert on the codes and their severities, so neither may change by accident. */
 const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
   progress: `
+    WaitingForRebootBaseline
     ActionInProgress BootstrapManifestsUnknown CARotationInProgress ChangePending
     CleanupInProgress ConfigInTryMode ControlPlaneDisconnected DeletingDependents
     DiscoveryCleanupPending DrainingNode EtcdMembersUnknown EtcdRestoreInProgress
@@ -39,6 +40,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForReconnect WaitingForRolloutSlot WaitingForUpgradeOrder WaitingToDeprovision
     WaitingToLeave WaitingForEtcdJoin`,
   blocked: `
+    ChangeFailedOnCanary PatchHeld
     BootstrapMachineNotReady BootstrapManifestsOutOfSync CARotationBlocked ClusterLocked
     ClusterPaused DrainBlockedByPDB EtcdMemberWithoutMachine EtcdQuorumAtRisk
     EtcdRestoreWaitingForMachines EvictionRefused HardwareChanged KubernetesUpgradeBlocked
@@ -55,6 +57,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
+    PatchRolledBack
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
