@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// Each of these patches harms a real Talos cluster, or is silently ignored there.
+
+import { cpus } from "node:os";
+import { canRunRealNodes } from "../support/lab_server.ts";
+import { startRealCluster } from "./cluster.ts";
+import { CLUSTER_PORTS, firewall, kubelet, sysctls } from "./patches.ts";
+import { runTrials, type Trial } from "./trials.ts";
+
+const TRIALS: readonly Trial[] = [{
+  name: "no-forwarding",
+  patch: sysctls({ "net.ipv4.ip_forward": "0" }),
+  outcome: "rolled back",
+}, {
+  // With the risk accepted, this is also the case of a CNI whose port the server does not know.
+  name: "wrong-vxlan-port",
+  patch: firewall({ tcp: CLUSTER_PORTS, udp: [8472] }),
+  risk: /Flannel/i,
+  outcome: "rolled back",
+}, {
+  name: "all-cpu-reserved",
+  patch: kubelet(`extraConfig: {systemReserved: {cpu: "${cpus().length}"}}`),
+  outcome: "rolled back",
+}, {
+  name: "two-pods",
+  patch: kubelet("extraConfig: {maxPods: 2}"),
+  outcome: "rolled back",
+}, {
+  name: "wrong-cluster-dns",
+  patch: kubelet("clusterDNS: [10.96.0.53]"),
+  outcome: "rolled back",
+}, {
+  name: "eviction-threshold",
+  patch: kubelet("extraConfig: {evictionHard: {nodefs.available: 99.9%}}"),
+  outcome: "rolled back",
+}, {
+  name: "no-approver",
+  patch: kubelet('extraArgs: {rotate-server-certificates: "true"}'),
+  outcome: "rolled back",
+}, {
+  name: "kubeprism-port",
+  patch: "machine: {features: {kubePrism: {port: 7446}}}",
+  risk: /7445/,
+  outcome: "rolled back",
+}, {
+  name: "foreign-node-ip",
+  patch: kubelet("nodeIP: {validSubnets: [192.0.2.0/24]}"),
+  outcome: "refused",
+  evidence: /matches none of/,
+}, {
+  name: "token-issuer",
+  patch: 'cluster: {apiServer: {extraArgs: {service-account-issuer: "https://id.example.org"}}}',
+  scope: "control plane",
+  risk: /service account issuer/,
+  outcome: "held",
+}, {
+  name: "encryption-key",
+  patch: `cluster: {secretboxEncryptionSecret: "${new Uint8Array(32).toBase64()}"}`,
+  outcome: "refused",
+  evidence: /secretboxEncryptionSecret/,
+}, {
+  name: "role-label",
+  patch: 'machine: {nodeLabels: {node-role.kubernetes.io/worker: "", rack: r1}}',
+  scope: "workers",
+  outcome: "rolled out",
+  evidence: /(?:"node-role.kubernetes.io\/worker":"","rack":"r1".*){2}/,
+}, {
+  name: "host-name",
+  patch: '{apiVersion: v1alpha1, kind: HostnameConfig, auto: "off", hostname: renamed}',
+  scope: "one worker",
+  risk: /is renamed/,
+  outcome: "rolled out",
+  evidence: /"name":"renamed"/,
+}, {
+  name: "evicting-taint",
+  patch: 'machine: {nodeTaints: {dedicated: "batch:NoExecute"}}',
+  scope: "one worker",
+  risk: /removes every pod/,
+  outcome: "rolled out",
+  evidence: /"effect":"NoExecute","key":"dedicated"/,
+}];
+
+Deno.test({
+  name: "bad patches are refused, or stop at one machine and heal (needs real nodes)",
+  ignore: !canRunRealNodes(),
+  async fn(t) {
+    await using cleanup = new AsyncDisposableStack();
+    await runTrials(t, await startRealCluster(cleanup, "1.12.11"), TRIALS);
+  },
+});

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rolls patches out on real nodes, checks their outcomes, and prints what they cost. @module */
+
+import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { formatError } from "../../base/errors.ts";
+import { findResources } from "../../cosi/typed.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
+import { ClusterProbeStatus } from "../../resources/config/config_verification.ts";
+import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import { describeRequests } from "../acceptance/application.ts";
+import { MACHINES, type RealCluster, TIMEOUT_MINUTES } from "./cluster.ts";
+
+/** A config patch, and what must become of it. */
+export interface Trial {
+  readonly name: string;
+  readonly patch: string;
+  /** The whole cluster by default. */
+  readonly scope?: keyof typeof SCOPES;
+  /** The risk that must hold the patch. The trial accepts it, so that only the health gate is left. */
+  readonly risk?: RegExp;
+  /** `held` leaves the risk unaccepted, for a harm that these nodes cannot show. */
+  readonly outcome: "refused" | "held" | "rolled back" | "rolled out";
+  /** Must match the refusal, the failure, or after a rollout the Nodes as JSON. */
+  readonly evidence?: RegExp;
+}
+
+const SCOPES = {
+  cluster: { flags: [], machines: 3 },
+  workers: { flags: ["--set=workers"], machines: 2 },
+  "control plane": { flags: ["--set=control-planes"], machines: 1 },
+  "one worker": { flags: [`--machine=${MACHINES[2]}`], machines: 1 },
+} as const;
+
+/** Runs each trial as a step. `BATUTA_PATCHES` selects them with a regular expression. */
+export async function runTrials(
+  t: Deno.TestContext,
+  cluster: RealCluster,
+  trials: readonly Trial[],
+): Promise<void> {
+  const selected = new RegExp(Deno.env.get("BATUTA_PATCHES") ?? "");
+  for (const trial of trials.filter(({ name }) => selected.test(name))) {
+    const hasPassed = await t.step(`${trial.name} is ${trial.outcome}`, async () => {
+      await runTrial(cluster, trial).catch(async (error) => {
+        console.log(formatError(error), await cluster.ctl(["explain", "cluster", "lab"]));
+        throw error;
+      });
+    });
+    if (!hasPassed || trial.outcome === "rolled back") await withdraw(cluster, trial);
+  }
+}
+
+/** Creates the patch, and checks its outcome. The patch stays. */
+export async function runTrial(cluster: RealCluster, trial: Trial): Promise<void> {
+  const { name, patch, scope = "cluster", risk, outcome, evidence = /./ } = trial;
+  const create = (...more: string[]): Promise<string> =>
+    cluster.ctl(
+      ["patch", "create", name, "-c", "lab", "-f", "-", "--yes", ...SCOPES[scope].flags, ...more],
+      patch,
+    ).then(() => "", formatError);
+  const changed = await trackChanges(cluster);
+  cluster.application.collect();
+  let refusal = await create();
+  const held = refusal;
+  if (outcome !== "held" && acceptanceOf(refusal).length > 0) {
+    refusal = await create(...acceptanceOf(refusal));
+  }
+  if (outcome === "refused" || outcome === "held") {
+    match(refusal, risk ?? evidence);
+    return ok(!await isStored(cluster, trial), "the patch was stored");
+  }
+  deepStrictEqual(refusal, "");
+  const report = await (outcome === "rolled out" ? rollsOut : rollsBack)(cluster, trial, changed);
+  console.log(`${name}: ${report}; ${describeRequests(cluster.application.collect())}`);
+  match(held, risk ?? /^$/);
+}
+
+function acceptanceOf(refusal: string): string[] {
+  return [...new Set(refusal.match(/\blab-[0-9a-f]{10}\b/g))].map((id) => `--accept-risk=${id}`);
+}
+
+async function isStored({ get }: RealCluster, { name }: Trial): Promise<boolean> {
+  return (await get("configpatches")).some(({ metadata }) => metadata.annotations?.name === name);
+}
+
+/** Reads the machines, and returns when each was first seen with another configuration. */
+type Changes = () => Promise<number[]>;
+
+async function trackChanges({ state }: RealCluster): Promise<Changes> {
+  const read = async (): Promise<string[]> =>
+    (await findResources(state, ClusterMachineConfigStatus))
+      .map(({ spec }) => spec.clusterMachineConfigSha256);
+  const [before, changedMs] = [await read(), new Map<number, number>()];
+  return async () => {
+    for (const [at, hash] of (await read()).entries()) {
+      if (hash !== before[at] && !changedMs.has(at)) changedMs.set(at, Date.now());
+    }
+    return [...changedMs.values()];
+  };
+}
+
+/** Unlike `eventually`, fails at the first error. */
+async function poll<T>(goal: string, find: () => Promise<T | undefined | false>): Promise<T> {
+  for (const endMs = Date.now() + TIMEOUT_MINUTES * 60_000;; await systemClock.sleep(500)) {
+    const found = await find();
+    if (found) return found;
+    ok(Date.now() < endMs, `Timed out waiting until ${goal}`);
+  }
+}
+
+function secondsSince(startMs: number): string {
+  return `${Math.round((Date.now() - startMs) / 1000)} s`;
+}
+
+async function rollsBack(cluster: RealCluster, trial: Trial, changed: Changes): Promise<string> {
+  const createdMs = Date.now();
+  const rollback = async () => {
+    ok((await changed()).length <= 1, "the patch has reached a second machine");
+    return (await findResources(cluster.state, ConfigRollback))[0]?.spec;
+  };
+  const { failure, skipReason } = await poll("the failure is detected", rollback);
+  const [detectedMs, detection] = [Date.now(), secondsSince((await changed())[0] ?? createdMs)];
+  const cause = [failure?.summary, failure?.detail, failure?.errorLine].filter(Boolean).join(": ");
+  deepStrictEqual(skipReason, "", `${cause} is not rolled back: ${skipReason}`);
+  await poll("the rollback is complete", async () => (await rollback())?.isComplete);
+  await cluster.application.untilWhole();
+  const healing = secondsSince(detectedMs);
+  await rejects(cluster.ctl(["cluster", "status", "lab", "--wait", "1s"]), /exited with 1/);
+  ok(await rollback(), "the patch is no longer held");
+  match(cause, trial.evidence ?? /./);
+  return `detected after ${detection} (${cause}), whole ${healing} later`;
+}
+
+async function rollsOut(cluster: RealCluster, trial: Trial, changed: Changes): Promise<string> {
+  const { state, ctl, kubectl, eventually, application } = cluster;
+  const startMs = Date.now();
+  const checkNoAlarm = async (): Promise<void> => {
+    for (const type of [HealthGateFailure, ConfigRollback, ClusterProbeStatus]) {
+      deepStrictEqual((await findResources(state, type)).map(({ spec }) => spec), []);
+    }
+  };
+  await poll("every machine has the patch", async () => {
+    await checkNoAlarm();
+    return (await changed()).length === SCOPES[trial.scope ?? "cluster"].machines;
+  });
+  await ctl(["cluster", "status", "lab", "--wait", `${TIMEOUT_MINUTES}m`]);
+  const duration = secondsSince(startMs);
+  await checkNoAlarm();
+  await application.untilWhole();
+  await eventually("the Nodes show the patch", async () => {
+    match(await kubectl(["get", "nodes", "-o=jsonpath={.items}"]), trial.evidence ?? /./);
+  });
+  return `rolled out in ${duration}`;
+}
+
+/** Deletes the patch, and restarts the pods that were created under it, as a user is told to. */
+async function withdraw(cluster: RealCluster, trial: Trial): Promise<void> {
+  if (!await isStored(cluster, trial)) return;
+  const rollbacks = await findResources(cluster.state, ConfigRollback);
+  const remove = ["patch", "delete", trial.name, "--yes"];
+  await cluster.ctl(remove)
+    .catch((error) => cluster.ctl([...remove, ...acceptanceOf(formatError(error))]));
+  for (const pod of rollbacks.flatMap(({ spec }) => spec.pods)) {
+    await cluster.kubectl(["delete", "pod", "--ignore-not-found", "-n", ...pod.split("/")]);
+  }
+  await cluster.untilReady();
+  await cluster.application.untilWhole();
+}
