@@ -52,7 +52,7 @@ export interface NetworkPod extends Wanted {
 }
 
 /** A Service in front of one of the pods. */
-export interface NetworkService extends Wanted {
+export interface NetworkServiceSpec extends Wanted {
   readonly pod: string;
   readonly type: "ClusterIP" | "NodePort";
 }
@@ -66,7 +66,7 @@ export interface NetworkObjects {
   /** An object with the same name from another run is replaced. */
   readonly mark: string;
   readonly pods: readonly NetworkPod[];
-  readonly services: readonly NetworkService[];
+  readonly services: readonly NetworkServiceSpec[];
 }
 
 /** Where a pod or a Service answers, or why it does not. */
@@ -206,7 +206,11 @@ async function readEndpoint(call: Call, pod: Tree): Promise<Endpoint> {
     : { kind: "pending", message: message || "the probe pod has no address" };
 }
 
-async function syncService(call: Call, wanted: NetworkService, place: Place): Promise<Endpoint> {
+async function syncService(
+  call: Call,
+  wanted: NetworkServiceSpec,
+  place: Place,
+): Promise<Endpoint> {
   const { run, node, name, stored } = place;
   const isUsable = [run.mark, wanted.earlierMark].includes(markOf(stored));
   if (stored !== undefined && !isUsable) await deleteObject(call, "services", name);

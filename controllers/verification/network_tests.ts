@@ -3,7 +3,7 @@
 /** The tests of a node's pod network: which pod tries what. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { NetworkPod, NetworkService } from "../../kubernetes/network_probe.ts";
+import type { NetworkPod, NetworkServiceSpec } from "../../kubernetes/network_probe.ts";
 import { asText, valueAt } from "../../kubernetes/objects.ts";
 import type { Attempt } from "../../kubernetes/probe_program.ts";
 import { classifyHost } from "../../lang/config/address.ts";
@@ -24,7 +24,7 @@ export interface NetworkTest {
   readonly from: NetworkPod;
   /** The pod with which it exchanges data, directly or through a Service. */
   readonly to?: NetworkPod;
-  readonly through?: NetworkService;
+  readonly through?: NetworkServiceSpec;
   readonly attempt?: Attempt;
   /** Describes a failure. */
   readonly problem: string;
@@ -119,12 +119,13 @@ export function peerPod(node: string): NetworkPod {
 export function testOf({ test, target, peer }: Probe, node: string): NetworkTest {
   const old = { name: "old", node, usesNodeDns: true, earlierMark: BASELINE_MARK };
   const fresh = { name: "new", node };
-  // No cache can answer a name that nobody has asked for.
-  const lookup: Attempt = target === ""
-    ? { verb: "query", host: `${crypto.randomUUID()}.invalid.` }
-    : { verb: "resolve", host: target };
-  const unresolved = `cannot resolve ${target || "outside names"}`;
   switch (test) {
+    case "name":
+      return lookupTest(fresh, target);
+    case "node-resolver":
+      return lookupTest(old, target);
+    case "new-node-resolver":
+      return lookupTest({ name: "new-dns", node, usesNodeDns: true }, target);
     case "pod":
       return {
         from: old,
@@ -162,13 +163,6 @@ export function testOf({ test, target, peer }: Probe, node: string): NetworkTest
         problem: `a pod on ${peer} cannot reach a NodePort of this node`,
       };
     }
-    case "node-resolver":
-      return {
-        from: old,
-        attempt: lookup,
-        needs: "nodeDns",
-        problem: `a running pod that uses the node's resolvers, as CoreDNS does, ${unresolved}`,
-      };
     case "new-pod":
       return { from: fresh, problem: "a new pod runs no command" };
     case "new-service": {
@@ -182,21 +176,21 @@ export function testOf({ test, target, peer }: Probe, node: string): NetworkTest
         problem: `a new pod cannot reach a pod on ${peer || "its own node"} through a new Service`,
       };
     }
-    case "name":
-      return {
-        from: fresh,
-        attempt: lookup,
-        needs: "clusterDns",
-        problem: `a new pod ${unresolved}`,
-      };
-    case "new-node-resolver":
-      return {
-        from: { name: "new-dns", node, usesNodeDns: true },
-        attempt: lookup,
-        needs: "nodeDns",
-        problem: `a new pod that uses the node's resolvers ${unresolved}`,
-      };
     default:
       return { from: old, problem: "a running pod runs no command" };
   }
+}
+
+function lookupTest(from: NetworkPod, name: string): NetworkTest {
+  const pod = from.earlierMark ? "a running pod" : "a new pod";
+  const resolvers = from.usesNodeDns ? " that uses the node's resolvers, as CoreDNS does," : "";
+  return {
+    from,
+    // No cache can answer a name that nobody has asked for.
+    attempt: name === ""
+      ? { verb: "query", host: `${crypto.randomUUID()}.invalid.` }
+      : { verb: "resolve", host: name },
+    needs: from.usesNodeDns ? "nodeDns" : "clusterDns",
+    problem: `${pod}${resolvers} cannot resolve ${name || "outside names"}`,
+  };
 }

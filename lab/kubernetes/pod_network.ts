@@ -132,8 +132,8 @@ export class PodNetwork {
       if (servesPodDns(documents) ? !servesPodDns(host.documents()) : !this.#leaves(from)) {
         return NO_ANSWER;
       }
-      const error = lookupError(host.documents(), name);
-      return error && (error.endsWith("no such host") ? NO_NAME : NO_ANSWER);
+      if (lookupError(host.documents(), name) === undefined) return undefined;
+      return lookupError(host.documents(), "any.example") === undefined ? NO_NAME : NO_ANSWER;
     }
     const original = this.#ofManifests ?? documents;
     if (!this.#leaves(from) || !hasClusterDns(documents, original)) return NO_ANSWER;
