@@ -54,6 +54,14 @@ async function findDictionary(): Promise<string | undefined> {
   return undefined;
 }
 
+const RISKS = {
+  requireAcknowledgement: true,
+  canaryReboots: true,
+  automaticRollback: true,
+  strictDisruptions: true,
+  stagedGitUpgrades: true,
+};
+
 /** Creates the lab's directory and its server configuration. */
 export async function prepareLab(
   { state, apiBind, logLevel, download = true, auth = false, tls, distribution, browserOrigin }: {
@@ -105,13 +113,7 @@ export async function prepareLab(
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
     kms: { enabled: true },
-    risks: {
-      requireAcknowledgement: true,
-      canaryReboots: true,
-      automaticRollback: true,
-      strictDisruptions: true,
-      stagedGitUpgrades: true,
-    },
+    risks: RISKS,
     etcdBackup: { folder: join(directory, "backups") },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {

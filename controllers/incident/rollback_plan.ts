@@ -124,7 +124,9 @@ export function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undef
   return isCurrent && isProven(failure.spec) ? failure.spec : undefined;
 }
 
-function findSkipReason({ applied, desired, status, candidate }: RollbackFacts): string | undefined {
+function findSkipReason(
+  { applied, desired, status, candidate }: RollbackFacts,
+): string | undefined {
   const earlier = applied?.spec.passed;
   if (!earlier || !desired || !candidate) return "the machine's earlier patches are not known";
   if (changedPatches(earlier, toPatchSet(desired)).length === 0) return "no patch has changed";

@@ -3,6 +3,7 @@
 /** Retries the config patches that were rolled back. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
 import { findResources, selectionOf } from "../../../cosi/typed.ts";
 import { ConfigRollback, rolledBackPatches } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -28,7 +29,7 @@ export async function runPatchRetry(
       throw new CodedError(
         "failedPrecondition",
         `Cannot retry: no config patch of cluster "${cluster}" was rolled back; ` +
-          `"batuta ctl explain cluster ${cluster}" shows why a change waits`,
+          `"${sh`batuta ctl explain cluster ${cluster}`}" shows why a change waits`,
       );
     }
     await updateMaintenance(
