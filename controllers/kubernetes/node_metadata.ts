@@ -153,6 +153,7 @@ async function gatherFacts(
       wanted: hasSecrets
         ? restrictedOf(nodeMetadataOf(parseDocuments(new TextDecoder().decode(config?.spec.data))))
         : shown,
+      setsLabels: applied.spec.setsNodeLabels,
       unplanned: shown.taints.filter((taint) => !plannedTaints.includes(formatTaint(taint))),
       acceptance: details.acceptance,
       disruption: details.disruption?.spec,

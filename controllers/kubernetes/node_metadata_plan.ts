@@ -31,6 +31,8 @@ export interface NodeMetadataFacts {
   readonly wanted: NodeMetadata;
   /** The wanted taints that no risk check has seen, without secrets. */
   readonly unplanned: readonly Taint[];
+  /** False until the next configuration change after a server upgrade or an adoption. */
+  readonly setsLabels: boolean;
   readonly node: LabelsAndTaints;
   readonly owned: {
     readonly labels: string[];
@@ -60,11 +62,11 @@ function idOf({ key, effect }: Tree | Taint): string {
   return `${key}:${effect}`;
 }
 
-function planLabels({ wanted, node, owned }: NodeMetadataFacts) {
+function planLabels({ wanted, node, owned, setsLabels }: NodeMetadataFacts) {
   const present = (key: string) => node.labels[key] ?? null;
   const desired = (key: string) => wanted.labels[key] ?? null;
   const { own = [], foreign = [] } = Object.groupBy(
-    Object.keys(wanted.labels),
+    setsLabels ? Object.keys(wanted.labels) : [],
     (key) =>
       owned.labels.includes(key) || [null, desired(key)].includes(present(key)) ? "own" : "foreign",
   );

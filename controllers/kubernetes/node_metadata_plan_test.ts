@@ -16,6 +16,7 @@ const TAINT = { key: "dedicated", value: "db", effect: "NoExecute" };
 const START: NodeMetadataFacts = {
   wanted: { labels: {}, taints: [] },
   unplanned: [],
+  setsLabels: true,
   node: { name: "w", resourceVersion: "1", labels: { other: "x" }, taints: [OTHER] },
   owned: create(NodeMetadataStatusSpecSchema),
   acceptance: { cluster: "c", acknowledged: [], requiresAcknowledgement: false },
@@ -86,4 +87,9 @@ Deno.test("a kubelet may set only some labels of the Kubernetes domains", () => 
     "topology.kubernetes.io/zone",
   ];
   deepStrictEqual([...restricted, ...free].filter(isRestrictedLabel), restricted);
+});
+
+Deno.test("a server upgrade alone adds no label to a Node", () => {
+  const wanted = { labels: { role: "db" }, taints: [] };
+  deepStrictEqual(settle({ ...START, wanted, setsLabels: false }).node, START.node);
 });

@@ -69,10 +69,11 @@ function applying(sha256: string, spec: { clusterMachineConfigSha256?: string } 
   });
 }
 
-/** The fields that track a change, if they are set. */
+/** The fields that track a change, if they are set. The hashes describe the configuration itself. */
 function progressOf(spec: SpecInit<typeof ClusterMachineConfigStatus>) {
   const { fields } = ClusterMachineConfigStatus.schema;
-  const names = fields.filter(isAddedField).map(({ localName }) => localName);
+  const names = fields.filter(isAddedField).map(({ localName }) => localName)
+    .filter((name) => !name.startsWith("secretHashes"));
   return Object.fromEntries(
     Object.entries(spec).filter(([key, set]) => set && `${set}` && names.includes(key)),
   );
@@ -127,7 +128,7 @@ Deno.test("planApply() applies to a machine in maintenance and remembers the boo
     config: DATA,
     previous: { clusterMachineConfigSha256: "", redactedCurrentMachineConfig: "" },
   });
-  deepStrictEqual(progressOf(plan.spec), { appliedInBoot: "boot-1" });
+  deepStrictEqual(progressOf(plan.spec), { appliedInBoot: "boot-1", setsNodeLabels: true });
   strictEqual(plan.spec.clusterMachineConfigSha256, SHA256);
 });
 

@@ -86,6 +86,7 @@ export function applyPermanently(
       ...newChange(facts, isRunning),
       lastChange: changeOf(previous, spec, nowMs),
       plannedTaints: plannedTaintsOf(current, config),
+      setsNodeLabels: true,
     },
     // Without a reboot, no event may trigger the next reconcile.
     ...(isRunning ? { retryAfterMs: 1_000 } : {}),
