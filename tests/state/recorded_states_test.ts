@@ -10,8 +10,8 @@ import { type Recording, recordingTest } from "../../base/testing_recordings.ts"
 /** The encryption key of all recorded states. It is used only for them. */
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
 
-/** Compares the data that release 0.2.0 could not list as resources. */
-async function checkExtras(server: ServerProcess, extra: URL): Promise<void> {
+/** Compares the data that cannot be listed as resources. */
+async function checkExtras(server: ServerProcess, extra: URL, release: string): Promise<void> {
   if (!existsSync(new URL("secret-list.yaml", extra))) return;
   const read = (name: string) => Deno.readTextFile(new URL(name, extra));
   // The repository and the receivers do not exist here, so their statuses differ.
@@ -19,10 +19,15 @@ async function checkExtras(server: ServerProcess, extra: URL): Promise<void> {
     text.replace(/^ {2}(status|message|queued|failed|error):.*\n( {3}.*\n)*/gm, "");
   for (const topic of ["secret", "source", "notification"]) {
     const [, listed] = await ctl(server, topic, "list", "-o", "yaml");
-    // The credentials of targets and sources have become secrets.
-    const earlier = listed.replace(/^- cluster: "?\w+:\/\/.*\n( .*\n)*/gm, "")
-      .replace(/^ {2}delaySeconds: .*\n/gm, ""); // Added since that release.
-    if (topic === "secret") strictEqual(listed.match(/users: NotificationTargets/g)?.length, 3);
+    // Since 0.2.0, the credentials of targets and sources have become secrets.
+    const isMigrated = release === "23b901b7";
+    const earlier = !isMigrated
+      ? listed
+      : listed.replace(/^- cluster: "?\w+:\/\/.*\n( .*\n)*/gm, "")
+        .replace(/^ {2}delaySeconds: .*\n/gm, ""); // Added since that release.
+    if (isMigrated && topic === "secret") {
+      strictEqual(listed.match(/users: NotificationTargets/g)?.length, 3);
+    }
     strictEqual(settingsOf(earlier), settingsOf(await read(`${topic}-list.yaml`)));
   }
   const [, key] = await ctl(server, "disk", "recovery-key", "fleet");
@@ -47,7 +52,7 @@ async function checkReleases(states: Recording, t: Deno.TestContext): Promise<vo
         () =>
           checkServerStarts(
             stored,
-            (server) => checkExtras(server, new URL("extra/", stored.folder)),
+            (server) => checkExtras(server, new URL("extra/", stored.folder), release),
           ),
       );
     }

@@ -38,7 +38,8 @@ import { type ServerProcess, startServerProcess } from "./server_process.ts";
 import { batutaCommand } from "./program.ts";
 
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
-const ADDED_FIELDS = /^ +(skippedprobes: \[\]|observedcommand: ""|observedpaused: false)\n/gm;
+const ADDED_FIELDS =
+  /^ +(skippedprobes: \[\]|patchattempt: 0|automaticrollback: false|observedcommand: ""|observedpaused: false)\n/gm;
 
 /** Types whose resources users write, and a server leaves as they are. */
 export const USER_TYPES = [
@@ -94,7 +95,7 @@ async function expectedOf({ folder }: StoredState): Promise<Map<string, string>>
   for await (const { name } of Deno.readDir(new URL("expected/", folder))) {
     const type = name.replace(/\.yaml$/, "");
     const text = await Deno.readTextFile(new URL(`expected/${name}`, folder));
-    found.set(type, text);
+    found.set(type, text.replace(ADDED_FIELDS, ""));
   }
   return found;
 }
