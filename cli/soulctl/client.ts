@@ -33,9 +33,10 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
 /** A Keeper refuses a client certificate by closing the connection. */
 function explainHangUp(cause: unknown, { keeper_url, cert }: Credentials): unknown {
   // deno-lint-ignore batuta/no-message-matching -- fetch has no error codes, and only the advice depends on it
-  const isHangUp = /closed connection|connection (?:closed|reset)|broken pipe|fatal alert/i.test(
-    formatError(cause),
-  );
+  const isHangUp = /closed connection|connection (?:closed|reset|error)|broken pipe|fatal alert/i
+    .test(
+      formatError(cause),
+    );
   if (!isHangUp || !keeper_url.startsWith("https:")) return cause;
   const advice = cert
     ? "check that your client certificate is valid, and from the CA in listen.openapi.tls.client_ca"
