@@ -43,11 +43,12 @@ function copyOf(state: StateCore, writes: number): StateCore {
 export async function migrateWithKills(
   { run }: Migration,
   storeOld: (state: StateCore) => Promise<unknown>,
+  hasOldData = true,
 ): Promise<StateCore> {
   const old = createState({ store: openMemoryStore() }, []);
   await storeOld(old);
   const migrated = copyOf(old, Infinity);
-  ok(await run(migrated) > 0, "the step finds old data");
+  ok(await run(migrated) > 0 || !hasOldData, "the step finds old data");
   strictEqual(await run(copyOf(migrated, 0)), 0);
   for (let writes = 0;; writes++) {
     const killed = copyOf(old, writes);

@@ -148,11 +148,11 @@ async function checkBackups(state: State, stored: StoredState): Promise<void> {
 }
 
 /** Kills the migration before each of its writes, and looks for names that nothing knows. */
-async function checkMigration(state: StateCore): Promise<void> {
+async function checkMigration(state: StateCore, hasOldData: boolean): Promise<void> {
   const all = { name: "all", run: (copy: StateCore) => migrateState(copy, silentLogger) };
   const migrated = await migrateWithKills(all, async (copy) => {
     for (const raw of resourcesOf(state)) await copy.create(raw, { owner: raw.metadata.owner });
-  });
+  }, hasOldData);
   const declared = new Set(declaredKeys().map(({ key }) => key));
   const left = resourcesOf(migrated).flatMap(({ metadata }) => Object.keys(metadata.annotations));
   deepStrictEqual(left.filter((key) => key.startsWith("batuta.") && !declared.has(key)), []);
@@ -201,7 +201,8 @@ export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> 
       machines.map(({ metadata }) => metadata.id),
     );
     await checkBackups(state, stored);
-    await checkMigration(state);
+    // Release 0.3.0, the first with a RiskPolicy, has run every migration itself.
+    await checkMigration(state, !expected.has("riskpolicies"));
     await state.close();
   } finally {
     await Deno.remove(directory, { recursive: true });
