@@ -59,7 +59,7 @@ import { type Admission, withProbes } from "../verification/admission.ts";
 import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
 import { DEMAND_INPUTS, listDemands } from "./demands.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
-import { enter, planDisruption } from "./procedure_plan.ts";
+import { enter, planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import { AWAY_MS } from "./timers.ts";
 import { CONDITION_INPUTS, readConditionEvidence } from "../health/condition.ts";
 import { HOLD_INPUTS, readHolds } from "./holds.ts";
@@ -173,8 +173,7 @@ async function gatherFacts(
   const evidence = needsEvidence
     ? await readConditionEvidence(ports, machine, reader, signal)
     : { live };
-  const isDrained = inputs.current?.spec.isDrained === true &&
-    demands.some(({ isSent }) => !isSent);
+  const pending = demands.some(({ isSent }) => !isSent) ? inputs.current?.spec : undefined;
   return {
     ...inputs,
     ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
@@ -187,7 +186,7 @@ async function gatherFacts(
     hasNode: node !== undefined,
     hasChecks,
     evidence: isObserved ? evidence : undefined,
-    cordon: await readCordon(ports.kubernetes, node, { isDrained }, signal),
+    cordon: await readCordon(ports.kubernetes, node, pending ?? {}, signal),
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
     reader,
   };
@@ -240,7 +239,7 @@ async function makeCall(
     case "inspect": {
       const nodes = await kubernetes.listNodes(node.cluster, { signal });
       const found = nodes.find(({ name }) => name === node.name);
-      if (found === undefined) return { ...enter(Step.READY, clock.nowMs()), isDrained: true };
+      if (found === undefined) return { ...enter(Step.READY, clock.nowMs()), ...WITHOUT_NODE };
       // A node that a user has cordoned stays cordoned afterwards.
       const cordoned = record.cordoned || !found.isUnschedulable;
       return { ...enter(Step.DRAIN, clock.nowMs()), cordoned, isOnlyNode: nodes.length === 1 };

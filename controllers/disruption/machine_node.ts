@@ -85,25 +85,24 @@ export async function isStaying(id: string, reader: NodeReader): Promise<boolean
   return member && !isBeingRemoved(member, (await reader.find(MachineSetNode, id))?.metadata);
 }
 
-/** Whether a drained node is still cordoned; `kept` also if it was not drained. */
+/** Whether a drain still holds; `kept` also if the node was not drained. */
 export type Cordon = "kept" | "lifted" | "unknown";
 
 /** Reads the cordon of a drained node. */
 export async function readCordon(
   kubernetes: Pick<DrainPort, "listNodes">,
   node: MachineNode | undefined,
-  { isDrained }: Pick<MachineDisruptionSpec, "isDrained">,
+  { isDrained, hadNoNode }: Partial<Pick<MachineDisruptionSpec, "isDrained" | "hadNoNode">>,
   signal: AbortSignal,
 ): Promise<Cordon> {
   if (node === undefined || node.isShared || !isDrained) return "kept";
   try {
     const nodes = await kubernetes.listNodes(node.cluster, { signal });
-    return nodes.some(({ name, isUnschedulable }) => name === node.name && !isUnschedulable)
-      ? "lifted"
-      : "kept";
+    const found = nodes.find(({ name }) => name === node.name);
+    return found && (hadNoNode || !found.isUnschedulable) ? "lifted" : "kept";
   } catch (error) {
     if (codeOf(error) === undefined || signal.aborted) throw error;
-    return "unknown";
+    return hadNoNode ? "lifted" : "unknown";
   }
 }
 
@@ -114,7 +113,7 @@ export function whyDrainIsVoid(
   cordon: Cordon,
 ): Reason | undefined {
   if (cordon === "lifted") {
-    return RemovalReason.DrainingNode("the node was uncordoned, and is drained again");
+    return RemovalReason.DrainingNode("the node was uncordoned or is new, and is drained first");
   }
   if (condition === "broken") return undefined;
   if (cordon === "unknown") return DisruptionReason.CordonUnknown();

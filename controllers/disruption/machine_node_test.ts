@@ -82,6 +82,13 @@ Deno.test("readCordon() reports an uncordon only for the machine's own drained n
   const failing = (error: Error) => ({ listNodes: () => Promise.reject(error) });
   const silent = failing(new CodedError("unavailable", "No answer"));
   strictEqual(await readCordon(silent, node, drained, signal), "unknown");
+  const missing = { ...drained, hadNoNode: true };
+  strictEqual(await readCordon(uncordoning("x"), node, missing, signal), "lifted");
+  strictEqual(await readCordon(silent, node, missing, signal), "lifted");
+  strictEqual(
+    await readCordon({ listNodes: () => Promise.resolve([]) }, node, missing, signal),
+    "kept",
+  );
   await rejects(readCordon(silent, node, drained, AbortSignal.abort()), CodedError);
   await rejects(readCordon(failing(new TypeError()), node, drained, signal), TypeError);
 });

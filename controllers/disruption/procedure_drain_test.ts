@@ -86,6 +86,15 @@ const CASES: Readonly<Record<string, readonly [Fields, Facts, RegExp]>> = {
   }, /^READY/],
   "drains for an operation that joins another": [{ ...READY, tickets: ["other"] }, {}, /^INSPECT/],
   "drains on request if the earlier operation has not": [READY, DRAIN, /^INSPECT/],
+  "fixes a broken machine before its requested drain": [{ ...BLOCKED, ...FAILED }, {
+    ...BROKEN,
+    request: DRAIN.request,
+  }, /^READY/],
+  "drains a broken machine on request": [
+    { ...BLOCKED, ...FAILED },
+    { ...BROKEN, ...DRAIN },
+    /^DRAIN/,
+  ],
   "does not drain a drained node again": [{ ...READY, isDrained: true }, DRAIN, /^READY/],
   "does not queue a machine again for a second patch": [
     { ...BLOCKED, tickets: ["other"] },
@@ -203,6 +212,9 @@ Deno.test("an operation counts as started only if its call is sent, or it was fo
 Deno.test("a skipped drain does not count as a drain", () => {
   strictEqual(written(BLOCKED, { ...REMOVAL, ...BASIC, ...LATE }).spec.isDrained, false);
   strictEqual(written({}, { hasNode: false }).spec.isDrained, false);
+  strictEqual(written(BLOCKED, { ...REMOVAL, hasNode: false }).spec.hadNoNode, true);
+  const missing = { ...READY, isDrained: true, hadNoNode: true };
+  strictEqual(written(missing, { ...REMOVAL, cordon: "lifted" }).spec.hadNoNode, false);
 });
 
 Deno.test("a queued machine is uncordoned only if it has a node and no grant", () => {

@@ -55,9 +55,12 @@ const REQUEUE_MS = 10_000;
 /** The other operations report their waits themselves. */
 const REPORTED = [Purpose.REBOOT, Purpose.DRAIN, Purpose.REPAIR];
 
+/** A missing Node counts as drained until it appears. */
+export const WITHOUT_NODE: Changes = { isDrained: true, hadNoNode: true };
+
 /** The fields that begin a step. */
 export function enter(step: Step, nowMs: number): Changes {
-  const drain = step === Step.READY ? {} : { isDrained: false };
+  const drain = step === Step.READY ? {} : { isDrained: false, hadNoNode: false };
   const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
   return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
 }
@@ -184,7 +187,11 @@ function findWait({ id, budget, holds, record }: Situation): Move | undefined {
 
 function needsDrain({ record, demands, drainMode, hasNode }: Situation): boolean {
   if (!hasNode || record.hasStarted) return false;
-  const drains = ({ purpose }: Demand) => applies("drain", asGuarded({ ...record, purpose }));
+  // The pods of a broken machine may never terminate, so a requested drain follows its fix.
+  const isFixFirst = record.isBroken && record.purpose !== Purpose.DRAIN;
+  const drains = ({ purpose }: Demand) =>
+    applies("drain", asGuarded({ ...record, purpose })) &&
+    !(isFixFirst && purpose === Purpose.DRAIN);
   return demands.filter(drains).some(({ ticket, purpose }) =>
     purpose === Purpose.DRAIN ||
     drainMode !== "none" &&
@@ -201,8 +208,7 @@ function begin(situation: Situation): Move {
 
 function skipDrain({ record, hasNode, nowMs }: Situation): Move {
   const isRemoval = record.purpose === Purpose.REMOVAL;
-  // A missing node counts as drained, so that it is drained if it appears before the wipe.
-  const drained = isRemoval && !hasNode && { isDrained: true };
+  const drained = isRemoval && !hasNode && WITHOUT_NODE;
   const wasBroken = record.isBroken && !isRemoval;
   return { changes: { ...enter(Step.READY, nowMs), wasBroken, ...drained }, retryAfterMs: 0 };
 }

@@ -72,9 +72,9 @@ async function mustQueue(
 ): Promise<boolean> {
   const { state, kubernetes, id, call } = operation;
   if (!isLimited(budget) && !hasChecks && drainMode !== "strict") return false;
-  const { purpose, isDrained } = peekResource(state, MachineDisruption, id)?.spec ?? {};
-  return purpose !== DisruptionPurpose.DRAIN || !isDrained ||
-    await readCordon(kubernetes, await findNode(operation), { isDrained }, call.signal) !== "kept";
+  const record = peekResource(state, MachineDisruption, id)?.spec;
+  return record?.purpose !== DisruptionPurpose.DRAIN || !record.isDrained ||
+    await readCordon(kubernetes, await findNode(operation), record, call.signal) !== "kept";
 }
 
 function requireConnected(operation: Operation): void {
