@@ -56,6 +56,7 @@ async function findDictionary(): Promise<string | undefined> {
 
 const RISKS = {
   requireAcknowledgement: true,
+  confirmDisruptions: true,
   canaryReboots: true,
   automaticRollback: true,
   strictDisruptions: true,

@@ -23,6 +23,10 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   value: true,
   effect: "A change that may strand a machine or destroy data waits for an acknowledgement.",
 }, {
+  key: "risks.confirmDisruptions",
+  value: true,
+  effect: "On a terminal, every command asks before it reboots a machine or deletes data.",
+}, {
   key: "risks.deletionProtection",
   value: true,
   effect: 'A cluster can be deleted only after "batuta ctl cluster unprotect".',

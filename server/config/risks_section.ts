@@ -12,6 +12,11 @@ export const RISKS = section({
     "Holds back a change that may strand a machine or destroy data until someone acknowledges " +
       "the risk. Otherwise such a risk is a warning. A certain loss is always refused.",
   ),
+  confirmDisruptions: flag(
+    false,
+    "Makes every `batuta ctl` command on a terminal ask before it reboots a machine or deletes " +
+      "data, unless it has `--yes`. Otherwise some do not, such as `apply` and `cluster upgrade`.",
+  ),
   deletionProtection: flag(
     false,
     "Refuses to delete a cluster or its whole control plane until its protection is turned off. " +

@@ -13,7 +13,9 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_CLUSTER_LOCKED_BY_APPLY,
 } from "../../../resources/labels.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { confirmDisruption, confirmWrite } from "../plan/ask.ts";
 import { getCluster } from "./list.ts";
 
 type Annotations = Readonly<Record<string, string>>;
@@ -26,9 +28,9 @@ function without(annotations: Annotations, names: readonly string[]): Annotation
 export async function runClusterLock(
   name: string,
   isLocked: boolean,
-  options: ConnectOptions & { readonly acceptChanges?: boolean },
+  options: ConnectOptions & ConfirmOptions & { readonly acceptChanges?: boolean },
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const annotate = (change: (annotations: Annotations) => Annotations): Promise<void> =>
       retryOnConflict(async () => {
@@ -38,6 +40,15 @@ export async function runClusterLock(
         if (sameRecord(annotations, stored.metadata.annotations)) return;
         await replaceResource(state, Cluster, stored, { spec: stored.spec, annotations });
       });
+    const [stored, question] = [await findResource(state, Cluster, id), `Unlock cluster ${id}?`];
+    if (options.acceptChanges) {
+      const effects = ["The import changes running machines, and may reboot them."];
+      await confirmDisruption(channel, { effects, question }, options);
+    } else if (!isLocked && stored !== undefined) {
+      const { spec, metadata: { labels, annotations } } = stored;
+      const content = { spec, labels, annotations: without(annotations, REMOVED_BY_UNLOCK) };
+      await confirmWrite(channel, Cluster, id, content, question, options);
+    }
     // The server refuses an unlock together with other changes.
     if (options.acceptChanges) {
       await annotate((stored) => ({ ...stored, [ANNOTATION_ACCEPT_IMPORT_CHANGES]: "" }));

@@ -8,8 +8,10 @@ import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
+import { confirmWrite } from "../plan/ask.ts";
 import { printLabels, readLabelEdits } from "../labels.ts";
 import { type OutputOptions, requireText } from "../output/formats.ts";
 
@@ -17,11 +19,11 @@ import { type OutputOptions, requireText } from "../output/formats.ts";
 export async function runMachineLabel(
   word: string,
   words: readonly string[],
-  options: ConnectOptions & OutputOptions,
+  options: ConnectOptions & ConfirmOptions & OutputOptions,
 ): Promise<void> {
   const edits = readLabelEdits(words);
   if (edits.size > 0) requireText(options.output, "the labels");
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
     const shown = (await findResource(state, MachineStatus, id))?.metadata.labels;
     if (shown === undefined) {
@@ -46,6 +48,8 @@ export async function runMachineLabel(
       }
       const content = { spec: {}, labels: Object.fromEntries(next) };
       if (sameRecord(before, content.labels)) return false;
+      // A machine class may take the machine, which overwrites its disk.
+      await confirmWrite(channel, MachineLabel, id, content, `Label machine ${word}?`, options);
       if (stored === undefined) await createResource(state, MachineLabel, id, content);
       else await replaceResource(state, MachineLabel, stored, content);
       return true;

@@ -19,6 +19,7 @@ import { writeOutput } from "../../output_write.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { acrossRestarts, isServerAway, waitFor } from "../live_view.ts";
+import { confirmDisruption } from "../plan/ask.ts";
 import { withMachine } from "./operations.ts";
 
 /** Longer than the time after which the server fails a task, in ms. */
@@ -42,6 +43,11 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
       );
     }
     if (disk !== undefined) confirm({ question: `Overwrite ${disk} of machine ${word}?` }, options);
+    else {await confirmDisruption(
+        channel,
+        { question: `Upgrade and reboot machine ${word}?` },
+        options,
+      );}
     const operation = disk === undefined ? Operation.UPGRADE : Operation.INSTALL;
     const earlier = await readRequest(state, machineId);
     const steps = createClient(ManagementService, channel)

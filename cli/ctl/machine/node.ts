@@ -8,11 +8,17 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { Selection, State } from "../../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../../cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { isInformative } from "../../../resources/machine/machine_state.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
-import { confirm, type Confirmation, willAsk } from "../confirm.ts";
+import { confirm, type Confirmation, type ConfirmOptions, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
+import { confirmWrite } from "../plan/ask.ts";
 import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 import { readTimeout } from "../usage.ts";
@@ -40,9 +46,23 @@ interface LeaveOptions extends ConnectOptions {
 export async function runMachineLock(
   word: string,
   isLocked: boolean,
-  options: ConnectOptions,
+  options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  await withMachine(word, options, async ({ operations, machine }) => {
+  await withMachine(word, options, async ({ state, channel, operations, machine }) => {
+    const node = isLocked ? undefined : await findResource(state, MachineSetNode, machine);
+    if (node !== undefined) {
+      const { labels, annotations: { [ANNOTATION_MACHINE_LOCKED]: _, ...annotations } } =
+        node.metadata;
+      const content = { spec: {}, labels, annotations };
+      await confirmWrite(
+        channel,
+        MachineSetNode,
+        machine,
+        content,
+        `Unlock machine ${word}?`,
+        options,
+      );
+    }
     const { effects } = await operations[isLocked ? "lock" : "unlock"]({ machine });
     console.log(`machine ${word} is ${isLocked ? "locked" : "unlocked"}: ${effects.join("; ")}`);
   });

@@ -12,6 +12,7 @@ import { isReady, reasonsOfMember, stageOf } from "../../../resources/machine/ma
 import { type CallOptions, type Client, createClient } from "../../../rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
+import { asksAlways } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
 import { followRequests, isRebootOver } from "./drain.ts";
@@ -37,13 +38,18 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
   const { now = false, force = false } = options;
   await withMachine(word, options, async (on) => {
     const { channel, operations, machine: id } = on;
+    const powerCycle = options.powerCycle ?? false;
+    const request = { machine: id, now, force, powerCycle };
+    if (await asksAlways(channel, options)) {
+      const { effects } = await operations.reboot({ ...request, dryRun: true });
+      confirm({ effects, question: `Reboot machine ${word}?` }, options);
+    }
     const machines = createClient(MachineService, channel);
     const before = options.wait ? await readBootId(machines, id).catch(unlessInMaintenance) : "";
     // Without a baseline no check is excused, and the reboot reports a refusal in its own words.
     const health = options.wait ? await checkHealth(on, []).catch(() => undefined) : undefined;
     const { failing: tolerated = [], baseline } = health ?? {};
-    const powerCycle = options.powerCycle ?? false;
-    const { effects, isQueued } = await operations.reboot({ machine: id, now, force, powerCycle });
+    const { effects, isQueued } = await operations.reboot(request);
     console.log(`machine ${word} is rebooting${isQueued ? `: ${effects.join("; ")}` : ""}`);
     if (!options.wait) return;
     if (isQueued) {

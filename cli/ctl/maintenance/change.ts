@@ -5,8 +5,14 @@
 import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { retryOnConflict } from "../../../base/retry.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
+import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import {
+  createResource,
+  draftOf,
+  findResource,
+  newMetadata,
+  replaceResource,
+} from "../../../cosi/typed.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
   ClusterMaintenanceSpecSchema as Schema,
@@ -15,6 +21,9 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
+import type { ConfirmOptions } from "../confirm.ts";
+import { confirmChanges } from "../plan/ask.ts";
+import { applyChange } from "../plan/change_set.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
 import { showMaintenance, showRepairs } from "./show.ts";
@@ -22,7 +31,7 @@ import { readSeconds, readWait } from "../usage.ts";
 import type { OutputOptions } from "../output/formats.ts";
 
 /** The options of all maintenance commands. */
-export interface MaintenanceOptions extends ConnectOptions, OutputOptions {
+export interface MaintenanceOptions extends ConnectOptions, ConfirmOptions, OutputOptions {
   readonly for?: string;
   readonly reason?: string;
   readonly except?: readonly string[];
@@ -100,7 +109,7 @@ export async function runMaintenance(
   word: string | undefined,
   options: MaintenanceOptions,
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const names = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
     const except = [...new Set(await Promise.all(names.map((one) => resolveMachine(state, one))))];
@@ -108,6 +117,7 @@ export async function runMaintenance(
       state,
       cluster,
       (fields) => CHANGES[change](fields, { ...options, except }),
+      (draft) => confirmChanges(channel, [applyChange(draft)], "Let the changes start?", options),
     );
     await (change === "repair" ? showRepairs : showMaintenance)(
       state,
@@ -123,6 +133,7 @@ export function updateMaintenance(
   state: State,
   cluster: string,
   edit: (fields: Fields) => ReturnType<Change>,
+  review?: (draft: ResourceDraft) => Promise<unknown>,
 ): Promise<Spec> {
   return retryOnConflict(async () => {
     const stored = await findResource(state, ClusterMaintenance, cluster);
@@ -130,6 +141,8 @@ export function updateMaintenance(
     const { $typeName: _, ...fields } = before;
     const spec = create(Schema, edit(fields));
     if (equals(Schema, before, spec)) return spec;
+    const metadata = stored?.metadata ?? newMetadata(ClusterMaintenance, cluster);
+    await review?.(draftOf(ClusterMaintenance, metadata, { spec }));
     if (stored === undefined) await createResource(state, ClusterMaintenance, cluster, { spec });
     else await replaceResource(state, ClusterMaintenance, stored, { spec });
     return spec;

@@ -5,7 +5,7 @@
 import type { ResourceType } from "../../../cosi/resource.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import { type Content, draftOf, newMetadata } from "../../../cosi/typed.ts";
-import { type Change, Operation, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { writeOutput } from "../../output_write.ts";
 import {
@@ -16,6 +16,7 @@ import {
   willAsk,
 } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
+import { isDisruptive } from "./ask.ts";
 import {
   acknowledgementsOf,
   applyChange,
@@ -66,8 +67,8 @@ export async function reviewAndApply(
     console.log("Nothing to change");
     return false;
   }
-  const asks = !options.dryRun && willAsk(options) && (confirmation.alwaysAsks === true ||
-    plan.preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS) === true);
+  const asks = !options.dryRun && willAsk(options) &&
+    (confirmation.alwaysAsks === true || isDisruptive(plan));
   const effects = formatEffects(plan);
   // The user must see the effects next to the question, even if the output is redirected.
   if (effects !== "" && asks) showBeforeQuestion(effects, options);

@@ -17,8 +17,10 @@ import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { usageError } from "../../usage.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "../machine/name.ts";
+import { confirmDisruption } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
 import { waitFor } from "../live_view.ts";
 
@@ -40,14 +42,14 @@ export type MachineVerb = keyof typeof CHANGES;
 export async function runOnMachines(
   verb: MachineVerb,
   words: readonly string[],
-  options: ConnectOptions & { readonly wipe?: boolean },
+  options: ConnectOptions & ConfirmOptions & { readonly wipe?: boolean },
 ): Promise<void> {
   if (verb === "accept" && options.wipe !== true) {
     throw usageError(
       "the provider wipes all disks of an accepted machine (bare metal) before it offers the machine to clusters; add --wipe to confirm",
     );
   }
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const ids = new Set<string>();
     for (const word of words) {
       const machine = await findResource(state, InfraMachine, await resolveMachine(state, word));
@@ -83,6 +85,11 @@ export async function runOnMachines(
     }
     const [outcome, change] = CHANGES[verb];
     const names = await readHostNames(state);
+    if (verb === "accept" || verb === "power-cycle") {
+      const action = verb === "accept" ? "Wipe all disks of" : "Cut the power of";
+      const question = `${action} ${names.inText([...ids].join(", "))}?`;
+      await confirmDisruption(channel, { question }, options);
+    }
     for (const id of ids) {
       const stored = await findResource(state, InfraMachineConfig, id);
       const spec = { ...stored?.spec ?? create(InfraMachineConfig.schema), ...change() };

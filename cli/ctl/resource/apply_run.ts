@@ -9,6 +9,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { usageError } from "../../usage.ts";
+import { confirmChanges, confirmDisruption } from "../plan/ask.ts";
 import {
   acknowledgementsOf,
   applyChange,
@@ -53,6 +54,8 @@ export async function runApply(options: ApplyOptions): Promise<void> {
       console.error(
         `batuta: more than ${MAX_CHANGES} resources or ${MAX_PLANNED_MIB} MiB are applied without a plan`,
       );
+      const question = "Apply the files, although they may reboot or wipe machines?";
+      if (!dryRun) await confirmDisruption(channel, { question }, options);
     } else {
       try {
         return await (dryRun ? planFiles : applyFiles)(channel, changes, options);
@@ -118,9 +121,11 @@ async function planFiles(
 async function applyFiles(
   channel: Channel,
   changes: readonly Change[],
-  { force, acceptRisk, yes }: ApplyOptions,
+  { force = false, acceptRisk, yes }: ApplyOptions,
 ): Promise<void> {
-  const plan = await applyChanges(channel, changes, { force, acceptRisk, yes }).catch((error) => {
+  const fingerprint = await confirmChanges(channel, changes, "Apply the files?", { force, yes });
+  const options = { force, acceptRisk, yes, fingerprint };
+  const plan = await applyChanges(channel, changes, options).catch((error) => {
     const stopped = detailOf(error, "plan") as ChangePlan | undefined;
     if (stopped === undefined) throw error;
     const written = new Set(detailOf(error, "written") as number[]);

@@ -8,7 +8,9 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { editText } from "../editor.ts";
+import { confirmChanges } from "../plan/ask.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { applyDraft } from "./apply.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -21,7 +23,7 @@ import { resolveIds } from "../machine/name.ts";
 export async function runEdit(
   word: string,
   name: string,
-  options: ConnectOptions & { readonly namespace?: string },
+  options: ConnectOptions & ConfirmOptions & { readonly namespace?: string },
 ): Promise<void> {
   await withState(options, async (state, channel) => {
     const { type, namespace } = await resolveType(state, word);
@@ -58,6 +60,7 @@ export async function runEdit(
         );
       }
       await warnOfOwners(channel, [applyChange(draft)]);
+      await confirmChanges(channel, [applyChange(draft)], "Apply the edit?", options);
       const outcome = await applyDraft(state, draft, { expected: stored });
       console.log(`${type}/${id} ${outcome}`);
     });

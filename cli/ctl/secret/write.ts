@@ -5,7 +5,6 @@
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
-import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import {
   describeSecret,
@@ -17,6 +16,7 @@ import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { checkNotDeclined, confirm, showBeforeQuestion } from "../confirm.ts";
+import { isDisruptive } from "../plan/ask.ts";
 import { applyChanges, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import type { ReviewOptions } from "../plan/review.ts";
@@ -48,8 +48,7 @@ export async function setSecret(
     const refusal = options.force ? undefined : refusalOf(plan);
     if (refusal !== undefined) throw refusal;
     if (options.dryRun) return writeOutput("Dry run: nothing was changed\n");
-    const yes = options.yes ||
-      !plan.preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS);
+    const yes = options.yes || !isDisruptive(plan);
     const effects = formatEffects(plan);
     if (effects !== "") showBeforeQuestion(effects, { yes });
     if (yes) checkNotDeclined(options);

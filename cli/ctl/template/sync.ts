@@ -14,6 +14,7 @@ import { isOfSecret } from "../../../templates/secret_changes.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { waitFor } from "../live_view.ts";
+import { asksAlways } from "../plan/ask.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
@@ -58,23 +59,43 @@ function checkAccepted(plan: ChangePlan, { force }: TemplateSyncOptions): void {
   if (refusal !== undefined && !(force && canForce(plan))) throw refusal;
 }
 
-/** Shows the effects, and requires consent to a data loss that is not among the `approved` ones. */
-function review({ plan, sets }: SyncPlan, approved: Set<string>, options: TemplateSyncOptions) {
+/**
+ * Shows the effects, and requires consent to a data loss that is not among the `approved` ones. A
+ * reboot needs consent only on a terminal.
+ */
+async function review(
+  { channel }: SyncRequest,
+  { plan, sets }: SyncPlan,
+  approved: Set<string>,
+  options: TemplateSyncOptions,
+): Promise<void> {
   const effects = formatEffects(plan);
-  const losses = (plan.preview?.actions ?? []).filter(({ weight }) => weight === Weight.DATA_LOSS)
-    .map(({ text, machines }) => `${text} ${machines}`);
-  const wipes = [...losses, ...sets.flatMap(({ wipes }) => wipes.map(({ machine }) => machine))];
-  const yes = options.yes || options.allowWipe || wipes.every((each) => approved.has(each));
-  if (effects !== "") showBeforeQuestion(effects, { yes });
-  if (yes) return;
+  const actionsOf = (wanted: Weight) =>
+    (plan.preview?.actions ?? []).filter(({ weight }) => weight === wanted)
+      .map(({ text, machines }) => `${text} ${machines}`);
+  const wipes = [
+    ...actionsOf(Weight.DATA_LOSS),
+    ...sets.flatMap(({ wipes }) => wipes.map(({ machine }) => machine)),
+  ];
+  const reboots = actionsOf(Weight.REBOOTS);
+  const isNew = (each: string) => !approved.has(each);
+  const losesData = !options.yes && !options.allowWipe && wipes.some(isNew);
+  const asks = losesData || reboots.some(isNew) && await asksAlways(channel, options);
+  if (effects !== "") showBeforeQuestion(effects, { yes: !asks });
+  if (!asks) return;
   if (!willAsk(options)) {
     throw new CodedError(
       "failedPrecondition",
       "Cannot sync without a confirmation, because it would wipe machines or delete Kubernetes objects: run the command in a terminal, or pass --allow-wipe",
     );
   }
-  confirm({ question: "The sync destroys the data listed above.", name: "wipe" }, options);
-  for (const each of wipes) approved.add(each);
+  confirm(
+    losesData
+      ? { question: "The sync destroys the data listed above.", name: "wipe" }
+      : { question: "Sync, and reboot the machines listed above?" },
+    options,
+  );
+  for (const each of [...wipes, ...reboots]) approved.add(each);
 }
 
 async function write(
@@ -125,7 +146,7 @@ async function syncOnce(
     const planned = await planTemplates(request, options);
     try {
       checkAccepted(planned.plan, options);
-      if (hasChanges(planned.plan)) review(planned, approved, options);
+      if (hasChanges(planned.plan)) await review(request, planned, approved, options);
       if (planned.changes.length > 0) await write(request, planned, options);
       return planned.sets;
     } catch (error) {

@@ -20,7 +20,228 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/change_set.proto.
  */
 export const file_batuta_change_set: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIh8KC093bmVyc1JlcGx5EhAKCHdhcm5pbmdzGAEgAygJIjYKC1BsYW5SZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2Ui5AEKCkNoYW5nZVBsYW4SLQoHcHJldmlldxgBIAEoCzIcLmJhdHV0YS52aWV3LnYxLlByZXZpZXdSZXBseRIqCglyZXNvdXJjZXMYAiADKAsyFy5iYXR1dGEuUGxhbm5lZFJlc291cmNlEjQKCWhvc3RuYW1lcxgDIAMoCzIhLmJhdHV0YS5DaGFuZ2VQbGFuLkhvc3RuYW1lc0VudHJ5EhMKC2ZpbmdlcnByaW50GAQgASgJGjAKDkhvc3RuYW1lc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYwoPUGxhbm5lZFJlc291cmNlEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgdvdXRjb21lGAIgASgJEgwKBGRpZmYYAyABKAkSDwoHbWFuYWdlchgEIAEoCSJiChNBcHBseUNoYW5nZXNSZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2USDQoFZm9yY2UYAiABKAgSEwoLZmluZ2VycHJpbnQYAyABKAkicAoRQXBwbHlDaGFuZ2VzUmVwbHkSIAoEcGxhbhgBIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg8KB3dyaXR0ZW4YAiADKA0SKAoHZmFpbHVyZRgDIAEoCzIXLmJhdHV0YS52aWV3LnYxLlByb2JsZW0yuAEKEENoYW5nZVNldFNlcnZpY2USLwoEUGxhbhITLmJhdHV0YS5QbGFuUmVxdWVzdBoSLmJhdHV0YS5DaGFuZ2VQbGFuEj8KBUFwcGx5EhsuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHkSMgoGT3duZXJzEhMuYmF0dXRhLlBsYW5SZXF1ZXN0GhMuYmF0dXRhLk93bmVyc1JlcGx5YgZwcm90bzM", [file_batuta_preview, file_batuta_view]);
+  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhItYBCgpSdW5SZXF1ZXN0EicKBXNjYWxlGAEgASgLMhYuYmF0dXRhLlNjYWxlT3BlcmF0aW9uSAASKwoHdXBncmFkZRgCIAEoCzIYLmJhdHV0YS5VcGdyYWRlT3BlcmF0aW9uSAASKQoGcmV2ZXJ0GAMgASgLMhcuYmF0dXRhLlJldmVydE9wZXJhdGlvbkgAEg8KB2RyeV9ydW4YBCABKAgSEwoLZmluZ2VycHJpbnQYBSABKAkSFAoMYWNjZXB0X3Jpc2tzGAYgAygJQgsKCW9wZXJhdGlvbiKmAgoOU2NhbGVPcGVyYXRpb24SDwoHY2x1c3RlchgBIAEoCRILCgNzZXQYAiABKAkSGwoOY29udHJvbF9wbGFuZXMYAyABKA1IAIgBARIUCgd3b3JrZXJzGAQgASgNSAGIAQESEAoIc2VsZWN0b3IYBSABKAkSCwoDYWRkGAYgAygJEg4KBnJlbW92ZRgHIAMoCRIMCgRtb3ZlGAggAygJEhIKCmNyZWF0ZV9zZXQYCSABKAgSFQoNbWFjaGluZV9jbGFzcxgKIAEoCRIQCgh0YWtlX2FsbBgLIAEoCBIZCgxhdXRvc2NhbGVfYnkYDCABKBFIAogBAUIRCg9fY29udHJvbF9wbGFuZXNCCgoIX3dvcmtlcnNCDwoNX2F1dG9zY2FsZV9ieSJ7ChBVcGdyYWRlT3BlcmF0aW9uEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCRINCgVhYm9ydBgEIAEoCBINCgVyZXRyeRgFIAEoCBIVCg1yZWJvb3RfYW55d2F5GAYgASgIIiEKD1JldmVydE9wZXJhdGlvbhIOCgZjaGFuZ2UYASABKAQiHwoLT3duZXJzUmVwbHkSEAoId2FybmluZ3MYASADKAkiNgoLUGxhblJlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZSLkAQoKQ2hhbmdlUGxhbhItCgdwcmV2aWV3GAEgASgLMhwuYmF0dXRhLnZpZXcudjEuUHJldmlld1JlcGx5EioKCXJlc291cmNlcxgCIAMoCzIXLmJhdHV0YS5QbGFubmVkUmVzb3VyY2USNAoJaG9zdG5hbWVzGAMgAygLMiEuYmF0dXRhLkNoYW5nZVBsYW4uSG9zdG5hbWVzRW50cnkSEwoLZmluZ2VycHJpbnQYBCABKAkaMAoOSG9zdG5hbWVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJjCg9QbGFubmVkUmVzb3VyY2USIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg8KB291dGNvbWUYAiABKAkSDAoEZGlmZhgDIAEoCRIPCgdtYW5hZ2VyGAQgASgJImIKE0FwcGx5Q2hhbmdlc1JlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZRINCgVmb3JjZRgCIAEoCBITCgtmaW5nZXJwcmludBgDIAEoCSKZAQoRQXBwbHlDaGFuZ2VzUmVwbHkSIAoEcGxhbhgBIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg8KB3dyaXR0ZW4YAiADKA0SKAoHZmFpbHVyZRgDIAEoCzIXLmJhdHV0YS52aWV3LnYxLlByb2JsZW0SJwoHY2hhbmdlcxgEIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZTLuAQoQQ2hhbmdlU2V0U2VydmljZRIvCgRQbGFuEhMuYmF0dXRhLlBsYW5SZXF1ZXN0GhIuYmF0dXRhLkNoYW5nZVBsYW4SPwoFQXBwbHkSGy5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVxdWVzdBoZLmJhdHV0YS5BcHBseUNoYW5nZXNSZXBseRIyCgZPd25lcnMSEy5iYXR1dGEuUGxhblJlcXVlc3QaEy5iYXR1dGEuT3duZXJzUmVwbHkSNAoDUnVuEhIuYmF0dXRhLlJ1blJlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHliBnByb3RvMw", [file_batuta_preview, file_batuta_view]);
+
+/**
+ * @generated from message batuta.RunRequest
+ */
+export type RunRequest = Message<"batuta.RunRequest"> & {
+  /**
+   * @generated from oneof batuta.RunRequest.operation
+   */
+  operation: {
+    /**
+     * @generated from field: batuta.ScaleOperation scale = 1;
+     */
+    value: ScaleOperation;
+    case: "scale";
+  } | {
+    /**
+     * @generated from field: batuta.UpgradeOperation upgrade = 2;
+     */
+    value: UpgradeOperation;
+    case: "upgrade";
+  } | {
+    /**
+     * @generated from field: batuta.RevertOperation revert = 3;
+     */
+    value: RevertOperation;
+    case: "revert";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * Only plans.
+   *
+   * @generated from field: bool dry_run = 4;
+   */
+  dryRun: boolean;
+
+  /**
+   * The fingerprint of a reviewed plan. If the plan differs now, nothing is written.
+   *
+   * @generated from field: string fingerprint = 5;
+   */
+  fingerprint: string;
+
+  /**
+   * The IDs of the risks to acknowledge.
+   *
+   * @generated from field: repeated string accept_risks = 6;
+   */
+  acceptRisks: string[];
+};
+
+/**
+ * Describes the message batuta.RunRequest.
+ * Use `create(RunRequestSchema)` to create a new message.
+ */
+export const RunRequestSchema: GenMessage<RunRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 0);
+
+/**
+ * Changes the machines of a cluster. Machines join before others leave.
+ *
+ * @generated from message batuta.ScaleOperation
+ */
+export type ScaleOperation = Message<"batuta.ScaleOperation"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The set of `workers`, `add` and `move`, with or without the cluster's name in front. The
+   * default is the only worker set.
+   *
+   * @generated from field: string set = 2;
+   */
+  set: string;
+
+  /**
+   * New sizes. A set without a machine class gets free machines that match `selector`.
+   *
+   * @generated from field: optional uint32 control_planes = 3;
+   */
+  controlPlanes?: number | undefined;
+
+  /**
+   * @generated from field: optional uint32 workers = 4;
+   */
+  workers?: number | undefined;
+
+  /**
+   * @generated from field: string selector = 5;
+   */
+  selector: string;
+
+  /**
+   * UUIDs of free machines to add, and of members to remove and wipe.
+   *
+   * @generated from field: repeated string add = 6;
+   */
+  add: string[];
+
+  /**
+   * @generated from field: repeated string remove = 7;
+   */
+  remove: string[];
+
+  /**
+   * UUIDs of workers that move to `set` without a wipe.
+   *
+   * @generated from field: repeated string move = 8;
+   */
+  move: string[];
+
+  /**
+   * Creates `set` if it does not exist. The name "control-planes" makes it the control plane.
+   *
+   * @generated from field: bool create_set = 9;
+   */
+  createSet: boolean;
+
+  /**
+   * The machine class of the set whose size is given.
+   *
+   * @generated from field: string machine_class = 10;
+   */
+  machineClass: string;
+
+  /**
+   * Instead of a size: `set` takes every machine of its class.
+   *
+   * @generated from field: bool take_all = 11;
+   */
+  takeAll: boolean;
+
+  /**
+   * Instead of a size: a step of the Cluster Autoscaler, within the limits of `set`. It removes
+   * only the machines and machine requests of `remove`, each of which lowers the size further.
+   *
+   * @generated from field: optional sint32 autoscale_by = 12;
+   */
+  autoscaleBy?: number | undefined;
+};
+
+/**
+ * Describes the message batuta.ScaleOperation.
+ * Use `create(ScaleOperationSchema)` to create a new message.
+ */
+export const ScaleOperationSchema: GenMessage<ScaleOperation> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 1);
+
+/**
+ * Starts, retries or aborts an upgrade of a cluster.
+ *
+ * @generated from message batuta.UpgradeOperation
+ */
+export type UpgradeOperation = Message<"batuta.UpgradeOperation"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * A version, or a minor version such as "1.14" for its newest offered release.
+   *
+   * @generated from field: string talos = 2;
+   */
+  talos: string;
+
+  /**
+   * @generated from field: string kubernetes = 3;
+   */
+  kubernetes: string;
+
+  /**
+   * Returns to the versions from before the unfinished upgrade.
+   *
+   * @generated from field: bool abort = 4;
+   */
+  abort: boolean;
+
+  /**
+   * Upgrades the machines again whose upgrade has failed.
+   *
+   * @generated from field: bool retry = 5;
+   */
+  retry: boolean;
+
+  /**
+   * Reboots a node even if its drain times out.
+   *
+   * @generated from field: bool reboot_anyway = 6;
+   */
+  rebootAnyway: boolean;
+};
+
+/**
+ * Describes the message batuta.UpgradeOperation.
+ * Use `create(UpgradeOperationSchema)` to create a new message.
+ */
+export const UpgradeOperationSchema: GenMessage<UpgradeOperation> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 2);
+
+/**
+ * Gives a resource the content that it had before a change, which also undoes its later changes.
+ *
+ * @generated from message batuta.RevertOperation
+ */
+export type RevertOperation = Message<"batuta.RevertOperation"> & {
+  /**
+   * The number of the change in the history.
+   *
+   * @generated from field: uint64 change = 1;
+   */
+  change: bigint;
+};
+
+/**
+ * Describes the message batuta.RevertOperation.
+ * Use `create(RevertOperationSchema)` to create a new message.
+ */
+export const RevertOperationSchema: GenMessage<RevertOperation> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 3);
 
 /**
  * @generated from message batuta.OwnersReply
@@ -39,7 +260,7 @@ export type OwnersReply = Message<"batuta.OwnersReply"> & {
  * Use `create(OwnersReplySchema)` to create a new message.
  */
 export const OwnersReplySchema: GenMessage<OwnersReply> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 0);
+  messageDesc(file_batuta_change_set, 4);
 
 /**
  * @generated from message batuta.PlanRequest
@@ -58,7 +279,7 @@ export type PlanRequest = Message<"batuta.PlanRequest"> & {
  * Use `create(PlanRequestSchema)` to create a new message.
  */
 export const PlanRequestSchema: GenMessage<PlanRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 1);
+  messageDesc(file_batuta_change_set, 5);
 
 /**
  * @generated from message batuta.ChangePlan
@@ -98,7 +319,7 @@ export type ChangePlan = Message<"batuta.ChangePlan"> & {
  * Use `create(ChangePlanSchema)` to create a new message.
  */
 export const ChangePlanSchema: GenMessage<ChangePlan> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 2);
+  messageDesc(file_batuta_change_set, 6);
 
 /**
  * @generated from message batuta.PlannedResource
@@ -138,7 +359,7 @@ export type PlannedResource = Message<"batuta.PlannedResource"> & {
  * Use `create(PlannedResourceSchema)` to create a new message.
  */
 export const PlannedResourceSchema: GenMessage<PlannedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 3);
+  messageDesc(file_batuta_change_set, 7);
 
 /**
  * @generated from message batuta.ApplyChangesRequest
@@ -172,7 +393,7 @@ export type ApplyChangesRequest = Message<"batuta.ApplyChangesRequest"> & {
  * Use `create(ApplyChangesRequestSchema)` to create a new message.
  */
 export const ApplyChangesRequestSchema: GenMessage<ApplyChangesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 4);
+  messageDesc(file_batuta_change_set, 8);
 
 /**
  * @generated from message batuta.ApplyChangesReply
@@ -198,6 +419,13 @@ export type ApplyChangesReply = Message<"batuta.ApplyChangesReply"> & {
    * @generated from field: batuta.view.v1.Problem failure = 3;
    */
   failure?: Problem | undefined;
+
+  /**
+   * The changes that Run has computed, in the order of the plan's resources.
+   *
+   * @generated from field: repeated batuta.view.v1.Change changes = 4;
+   */
+  changes: Change[];
 };
 
 /**
@@ -205,7 +433,7 @@ export type ApplyChangesReply = Message<"batuta.ApplyChangesReply"> & {
  * Use `create(ApplyChangesReplySchema)` to create a new message.
  */
 export const ApplyChangesReplySchema: GenMessage<ApplyChangesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 5);
+  messageDesc(file_batuta_change_set, 9);
 
 /**
  * Plans and applies a set of creates, updates and deletions.
@@ -246,6 +474,16 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof PlanRequestSchema;
     output: typeof OwnersReplySchema;
+  },
+  /**
+   * Computes the changes of an operation from the current state, and plans or applies them.
+   *
+   * @generated from rpc batuta.ChangeSetService.Run
+   */
+  run: {
+    methodKind: "unary";
+    input: typeof RunRequestSchema;
+    output: typeof ApplyChangesReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_change_set, 0);

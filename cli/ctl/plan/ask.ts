@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The rule for asking: on a terminal, a command asks before it reboots a machine or deletes data.
+ *
+ * `reviewAndApply` always follows it. A command that was released without the question uses these
+ * functions, which ask only on a server with `risks.confirmDisruptions`, because a script may run on
+ * a terminal too.
+ *
+ * @module
+ */
+
+import { codeOf } from "../../../base/errors.ts";
+import { createRemoteState } from "../../../cosi/remote/client.ts";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import { type Content, draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import type { Channel } from "../../../rpc/channel.ts";
+import {
+  confirm,
+  type Confirmation,
+  type ConfirmOptions,
+  showBeforeQuestion,
+  willAsk,
+} from "../confirm.ts";
+import { applyChange, canForce, planChanges, refusalOf } from "./change_set.ts";
+import { formatEffects } from "./print.ts";
+
+/** Whether a plan reboots a machine or deletes data. */
+export function isDisruptive({ preview }: ChangePlan): boolean {
+  return preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS) === true;
+}
+
+/** Whether a person can be asked, and the server wants that of every command. */
+export async function asksAlways(channel: Channel, options: ConfirmOptions): Promise<boolean> {
+  if (!willAsk(options)) return false;
+  const policy = await findResource(createRemoteState(channel), RiskPolicy, RISK_POLICY_ID)
+    .catch((error) => {
+      // An older server does not have the type.
+      if (codeOf(error) !== "invalidArgument" && codeOf(error) !== "permissionDenied") throw error;
+    });
+  return policy?.spec.confirmDisruptions === true;
+}
+
+/** Asks before a reboot or a deletion that has no plan. */
+export async function confirmDisruption(
+  channel: Channel,
+  confirmation: Confirmation,
+  options: ConfirmOptions,
+): Promise<void> {
+  if (await asksAlways(channel, options)) confirm(confirmation, options);
+}
+
+/**
+ * Plans changes, and shows the effects and asks if they are disruptive. An invalid change is left
+ * for the write to refuse.
+ *
+ * @returns The fingerprint of the plan that the user has agreed to.
+ */
+export async function confirmChanges(
+  channel: Channel,
+  changes: readonly Change[],
+  question: string,
+  options: ConfirmOptions & { readonly force?: boolean | undefined },
+): Promise<string | undefined> {
+  if (!await asksAlways(channel, options)) return undefined;
+  const plan = await planChanges(channel, changes);
+  if (!isDisruptive(plan) || !canForce(plan)) return undefined;
+  const refusal = refusalOf(plan);
+  if (refusal !== undefined && options.force === false) return undefined;
+  showBeforeQuestion(formatEffects(plan), options);
+  confirm({ question }, options);
+  return refusal === undefined ? plan.fingerprint : undefined;
+}
+
+/** {@linkcode confirmChanges} for the whole content of one resource. */
+export async function confirmWrite<T extends ResourceType>(
+  channel: Channel,
+  type: T,
+  id: string,
+  content: Content<T>,
+  question: string,
+  options: ConfirmOptions,
+): Promise<void> {
+  const change = applyChange(draftOf(type, newMetadata(type, id), content));
+  await confirmChanges(channel, [change], question, options);
+}
