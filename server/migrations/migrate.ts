@@ -12,6 +12,7 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import { configOrigins } from "./config_origins.ts";
 import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
@@ -26,6 +27,7 @@ const MIGRATIONS: readonly Migration[] = [
   typedFields,
   notifications,
   stagedUpgrades,
+  configOrigins,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

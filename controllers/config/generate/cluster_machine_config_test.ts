@@ -40,6 +40,7 @@ const NOTHING: ConfigFacts = {
   settings: settingsOf(),
   factory: undefined,
   current: undefined,
+  status: undefined,
 };
 
 Deno.test("planClusterMachineConfig() waits for each missing input in order", () => {

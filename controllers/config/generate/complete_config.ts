@@ -6,6 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
+import { withServerSettings } from "../../../talos/config/generate/server_settings.ts";
 import { insertSecrets, type SecretValue } from "../../../talos/config/secret_values.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
 
@@ -22,18 +23,21 @@ function errorsOf(text: string, version: string): { path: string; message: strin
 /**
  * Returns the configuration with the values of its secrets.
  *
+ * @param kept The configuration that the machine keeps, except for the server's own settings.
  * @throws CodedError `invalidArgument` with every error for which Talos would reject it.
  */
 export function completeConfig(
   patched: string,
   secrets: ReadonlyMap<string, SecretValue>,
   version: string,
-): string {
-  const text = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
+  kept?: string,
+): { readonly text: string; readonly isOutdated: boolean } {
+  const fresh = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
+  const text = kept === undefined ? fresh : withServerSettings(kept, fresh);
   const errors = errorsOf(text, version);
-  if (errors.length === 0) return text;
+  if (errors.length === 0) return { text, isOutdated: text !== fresh };
   // A message may quote any part of a value, so it is shown only if it also occurs without values.
-  const safe = text === patched ? errors : errorsOf(patched, version);
+  const safe = fresh === patched ? errors : errorsOf(patched, version);
   const messages = new Set(safe.map(({ message }) => message));
   const advice = adviseOnConflicts(loadConfig(patched));
   const reasons = errors.map(({ path, message }) =>

@@ -3,51 +3,38 @@
 /**
  * Generates the Talos configuration of a cluster machine.
  *
- * The configuration is always generated from its sources, never from the previous result. If the
+ * A running machine keeps its configuration until a user changes an input (`kept_config.ts`). If the
  * target Talos version would reject the result, the last valid configuration is kept and the error
  * is stored with it.
  *
  * @module
  */
 
-import { derived, type FactsOf, one, parent, siblings } from "../../../cosi/inputs.ts";
+import { create } from "@bufbuild/protobuf";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { talosMinor } from "../../../lang/version.ts";
+import { ConfigOriginSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { awaitsEndpoint, hasPodAdmin } from "../../../resources/cluster/adoption.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { usesEmbeddedDiscovery } from "../../../resources/cluster/embedded_discovery.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { addressOf, type ClusterAddress } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { ConfigRollback, effectivePatches } from "../../../resources/config/config_rollback.ts";
-import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
-import {
-  currentAssignment,
-  MachineAssignment,
-} from "../../../resources/config/machine_assignment.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { selectSecrets } from "../../../resources/config/config_secret.ts";
+import { currentAssignment } from "../../../resources/config/machine_assignment.ts";
 import {
   ANNOTATION_HOSTNAME_PATTERN,
-  ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { withVersions } from "../../../talos/config/kubernetes_components.ts";
 import { bundleOfMachine } from "../../rotation/steps.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
@@ -59,44 +46,17 @@ import { endpointPatches } from "../../../talos/config/generate/endpoint_patch.t
 import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 import { defaultLayout, type Layout } from "../../../talos/config/generate/layout.ts";
 import { withPodAdmin } from "../../../talos/config/pod_admin.ts";
-import type { SecretValue } from "../../../talos/config/secret_values.ts";
-import { factoryLoginOf, pinnedCredentials } from "../install/factory_credentials.ts";
+import { factoryLoginOf } from "../install/factory_credentials.ts";
 import { imageOfMachine, type InstallImageSource } from "../install/install_image.ts";
 import { type SiteSettings, withSite } from "../../../talos/config/site.ts";
-import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
-import { CLUSTER_SITE } from "../site_inputs.ts";
 import { completeConfig } from "./complete_config.ts";
+import { CONFIG_INPUTS, type ConfigFacts, hashAttempt, talosOfMachine } from "./config_inputs.ts";
+import { findKeptConfig, nextOrigin, staysRefused } from "./kept_config.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
 
-const VERSION = parent(ClusterConfigVersion, LABEL_CLUSTER);
-
-/** The sources of a configuration. */
-export const CONFIG_INPUTS = {
-  cluster: parent(Cluster, LABEL_CLUSTER),
-  secrets: parent(ClusterSecret, LABEL_CLUSTER),
-  version: VERSION,
-  factory: pinnedCredentials(VERSION),
-  /** The client certificate for calls to the configured machine. */
-  credentials: parent(TalosConfig, LABEL_CLUSTER),
-  balancer: parent(LoadBalancerConfig, LABEL_CLUSTER),
-  joinConfig: one(MachineJoinConfig),
-  genOptions: one(MachineConfigGenOption),
-  installDisk: one(MachineInstallDiskStatus),
-  patches: derived(
-    { desired: one(ClusterMachineConfigPatch), rollback: one(ConfigRollback) },
-    ({ desired, rollback }) => desired && effectivePatches(desired, rollback?.spec),
-  ),
-  assignment: one(MachineAssignment),
-  configSecrets: siblings(ConfigSecret, LABEL_CLUSTER),
-  site: CLUSTER_SITE,
-  settings: MACHINE_SETTINGS,
-  current: one(ClusterMachineConfig),
-};
-
-/** The inputs of a configuration, in addition to the ClusterMachine. */
-export type ConfigFacts = FactsOf<typeof CONFIG_INPUTS>;
+export { CONFIG_INPUTS, type ConfigFacts };
 
 /** Generates the configuration, or waits for a missing input. */
 export function planClusterMachineConfig(
@@ -147,13 +107,12 @@ export function planClusterMachineConfig(
   }
   const { found, missing } = selectSecrets(patches.metadata, facts.configSecrets);
   if (missing !== undefined) return wait(ConfigReason.SecretNotFound(missing));
-  const { labels } = machine.metadata;
   const disk = installDisk.spec.disk;
   const login = factoryLoginOf(facts.factory, since(parseContract(version.spec.version), 12));
   const own = login.patches.map((patch) => JSON.stringify(patch));
   const values = new Map([...found, ...login.secrets, ...facts.site?.secrets ?? []]);
   const generateWith = (texts: readonly string[]): string =>
-    generate(machine, { secrets, version, joinConfig }, [...own, ...texts], values, {
+    generate(machine, { secrets, version, joinConfig }, [...own, ...texts], {
       address: addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint),
       clusterName: settingsOf(facts.cluster?.metadata).talosClusterName,
       layout: facts.settings.secretDocuments,
@@ -162,19 +121,46 @@ export function planClusterMachineConfig(
       disk,
       site: facts.site?.settings,
       isEncrypted: facts.cluster?.spec.features?.diskEncryption === true,
-      upgradedTo: talosOfMachine(genOptions),
       hasEmbeddedDiscovery: usesEmbeddedDiscovery(facts.cluster, version),
       isDiscoverable: facts.cluster?.spec.features?.disablePublicDiscoveryService !== true,
     });
+  const upgradedTo = talosOfMachine(facts);
+  // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
+  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version);
+  const talos = isNewer ? upgradedTo : version.spec.version;
+  const complete = (texts: readonly string[], kept?: string) =>
+    completeConfig(generateWith(texts), values, talos, kept);
+  return planWrite(machine, { ...facts, secrets, version, patches }, disk, complete);
+}
+
+function planWrite(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ConfigFacts & Pick<Sources, "secrets" | "version" | "patches">,
+  disk: string,
+  complete: (patches: readonly string[], kept?: string) => ReturnType<typeof completeConfig>,
+): Write<typeof ClusterMachineConfig> {
+  const { patches } = facts;
+  const { labels } = machine.metadata;
+  const attempt = hashAttempt(machine, facts);
   try {
-    return validConfig(machine, { secrets, version }, generateWith(patches.spec.patches), disk);
+    const kept = findKeptConfig(facts);
+    const { text, isOutdated } = complete(patches.spec.patches, kept);
+    if (kept === undefined && staysRefused(facts, attempt)) {
+      const error = facts.current?.spec.generationError.replace(NOW_VALID, "") + NOW_VALID;
+      return { ...keepLastValid(facts.current, error, undefined, attempt), labels };
+    }
+    const valid = validConfig(machine, facts, text, disk);
+    return { ...valid, spec: { ...valid.spec, origin: nextOrigin(facts, isOutdated) } };
   } catch (error) {
     // An invalid config patch is a result to report, not a failure of this controller.
     if (codeOf(error) !== "invalidArgument") throw error;
-    const patchId = findOffendingPatch(patches, error, generateWith);
-    return { ...keepLastValid(facts.current, formatError(error), patchId), labels };
+    const patchId = findOffendingPatch(patches, error, complete);
+    return { ...keepLastValid(facts.current, formatError(error), patchId, attempt), labels };
   }
 }
+
+const NOW_VALID = "; this version of the server accepts the patches, and applies them after " +
+  "the next edit of one of them";
 
 function validConfig(
   machine: Resource<typeof ClusterMachine>,
@@ -197,23 +183,27 @@ function validConfig(
   };
 }
 
-/** The Talos version that the machine runs or gets, which may be newer than the contract. */
-function talosOfMachine(genOptions: ConfigFacts["genOptions"]): string {
-  return genOptions?.metadata.annotations[ANNOTATION_TALOS_VERSION] ??
-    genOptions?.spec.installImage?.talosVersion ?? "";
-}
-
 function keepLastValid(
   current: ConfigFacts["current"],
   error: string,
   patchId: string | undefined,
+  refusedSha256: string,
 ): Write<typeof ClusterMachineConfig> {
   const { data = new Uint8Array(), installDisk = "", rotationStep = 0, components, hostname } =
     current?.spec ?? {};
+  const origin = create(ConfigOriginSchema, current?.spec.origin);
   const generationError = patchId === undefined ? error : `${error} (config patch "${patchId}")`;
   return {
     kind: "write",
-    spec: { data, installDisk, rotationStep, components, hostname, generationError },
+    spec: {
+      data,
+      installDisk,
+      rotationStep,
+      components,
+      hostname,
+      generationError,
+      origin: { ...origin, refusedSha256 },
+    },
     ...(patchId === undefined ? { waiting: ConfigReason.InvalidConfig(generationError) } : {
       waiting: ConfigReason.InvalidConfigPatch(generationError),
       blockers: [refOf(ConfigPatch, patchId)],
@@ -222,16 +212,15 @@ function keepLastValid(
 }
 
 type Sources = {
-  readonly [Name in "secrets" | "version" | "joinConfig"]: NonNullable<
+  readonly [Name in "secrets" | "version" | "joinConfig" | "patches"]: NonNullable<
     ConfigFacts[Name]
   >;
 };
 
 function generate(
   machine: Resource<typeof ClusterMachine>,
-  { secrets, version, joinConfig }: Sources,
+  { secrets, version, joinConfig }: Omit<Sources, "patches">,
   patches: readonly string[],
-  values: ReadonlyMap<string, SecretValue>,
   install: {
     readonly address: ClusterAddress;
     readonly clusterName: string | undefined;
@@ -241,7 +230,6 @@ function generate(
     readonly disk: string;
     readonly site: SiteSettings | undefined;
     readonly isEncrypted: boolean;
-    readonly upgradedTo: string;
     readonly isDiscoverable: boolean;
     readonly hasEmbeddedDiscovery: boolean;
   },
@@ -281,10 +269,7 @@ function generate(
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
   checkHostname(patched);
   const { components } = machine.spec;
-  const text = components === undefined ? patched : withVersions(patched, components);
-  // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
-  const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
-  return completeConfig(text, values, isNewer ? install.upgradedTo : version.spec.version);
+  return components === undefined ? patched : withVersions(patched, components);
 }
 
 /** A patch may be written before its pattern, and Talos accepts the reference itself as a name. */

@@ -79,6 +79,7 @@ export function generateAdopted(
     site: undefined,
     factory: undefined,
     current: undefined,
+    status: undefined,
   }, { factoryHost: "factory.example", template: undefined });
   if (result.kind !== "write") throw new Error(JSON.stringify(result));
   if (result.spec.generationError) throw new Error(result.spec.generationError);

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { fakeResource } from "../../../cosi/testing.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { bundleToJson } from "../../../talos/config/secrets/bundle.ts";
+import { storedPair } from "../../rotation/steps.ts";
+import { hashUserInputs } from "./config_inputs.ts";
+import { BUNDLE, factsOf, generateMember, type MemberInputs, textOf } from "./testing_member.ts";
+
+const status = fakeResource(ClusterMachineConfigStatus, "m", { clusterMachineConfigSha256: "a" });
+const LABEL = "machine: {nodeLabels: {a: b}}";
+
+/** What an older generator made of the same inputs. */
+function older(text: string): string {
+  return text.replace("diskQuotaSupport: true", "diskQuotaSupport: false");
+}
+
+/** The configuration of an older release, after the first pass of this one. */
+function upgraded(inputs: MemberInputs) {
+  const data = new TextEncoder().encode(older(textOf(generateMember(inputs))));
+  const current = fakeResource(ClusterMachineConfig, "m", { data });
+  return generateMember({ ...inputs, status, current });
+}
+
+function secretsWith(certs: object, extraCerts = {}) {
+  const bundle = { ...BUNDLE, certs: { ...BUNDLE.certs, ...certs } };
+  const data = new TextEncoder().encode(bundleToJson(bundle));
+  return fakeResource(ClusterSecret, "c", { data, extraCerts });
+}
+
+Deno.test("a running machine gets the server's own changes, and no correction with them", () => {
+  const other = storedPair({ crt: BUNDLE.certs.etcd.crt, key: "" });
+  const changes: MemberInputs[] = [
+    {},
+    { joinToken: "renewed" },
+    { kubernetesVersion: "1.35.0" },
+    { talos: "v1.14.1" },
+    { installDisk: fakeResource(MachineInstallDiskStatus, "m", { disk: "/dev/vdb" }) },
+    {
+      balancer: fakeResource(LoadBalancerConfig, "c", {
+        siderolinkEndpoint: "https://[fd00::1]:2",
+      }),
+    },
+    { secrets: secretsWith({}, { os: other }) },
+    { secrets: secretsWith({ k8s: BUNDLE.certs.k8sAggregator }, { k8s: other }) },
+    { secrets: secretsWith({ os: BUNDLE.certs.etcd }) },
+  ];
+  for (const contract of ["v1.13", "v1.14"]) {
+    for (const isWorker of [true, false]) {
+      const inputs = { contract, isWorker };
+      const first = upgraded(inputs);
+      for (const change of changes) {
+        const fresh = textOf(generateMember({ ...inputs, ...change }));
+        const current = generateMember({ ...inputs, ...change, status, current: first });
+        notStrictEqual(textOf(current), fresh);
+        strictEqual(textOf(current), older(fresh), `${contract} ${Object.keys(change)}`);
+        strictEqual(textOf(generateMember({ ...inputs, status, current })), textOf(first));
+      }
+    }
+  }
+});
+
+Deno.test("a user's change brings the corrections, and its rollback takes them back", () => {
+  const first = upgraded({});
+  const annotations = { [SETTINGS.endpoint.key]: "https://k8s.example:6443" };
+  const changes: MemberInputs[] = [
+    { texts: [LABEL] },
+    { contract: "v1.14" },
+    { cluster: fakeResource(Cluster, "c", {}, { annotations }) },
+    { cluster: fakeResource(Cluster, "c", { features: { diskEncryption: true } }) },
+  ];
+  for (const change of changes) {
+    const changed = generateMember({ ...change, status, current: first });
+    const current = generateMember({ ...change, status, current: changed });
+    strictEqual(textOf(current), textOf(generateMember(change)));
+    strictEqual(textOf(generateMember({ status, current })), textOf(first));
+    const clusterMachineConfigSha256 = createHash("sha256").update(current.spec.data).digest("hex");
+    const passed = fakeResource(ClusterMachineConfigStatus, "m", { clusterMachineConfigSha256 });
+    const settled = generateMember({ ...change, status: passed, current });
+    strictEqual(settled.spec.origin?.replaced.length, 0);
+  }
+});
+
+Deno.test("a refused patch brings no correction, and neither does its removal", () => {
+  const first = upgraded({});
+  const current = generateMember({ texts: ["machine: {no: 1}"], status, current: first });
+  ok(current.spec.generationError);
+  const after = generateMember({ status, current });
+  strictEqual(after.spec.generationError, "");
+  strictEqual(textOf(after), textOf(first));
+});
+
+Deno.test("a patch that an older release refused waits for an edit", () => {
+  const { data } = upgraded({}).spec;
+  let current = fakeResource(ClusterMachineConfig, "m", { data, generationError: "refused" });
+  for (const joinToken of ["first", "renewed"]) {
+    current = generateMember({ texts: [LABEL], joinToken, status, current });
+    strictEqual(current.spec.data, data);
+    match(current.spec.generationError, /^refused; [^;]* next edit[^;]*$/);
+  }
+  strictEqual(generateMember({ texts: [`${LABEL} #`], status, current }).spec.generationError, "");
+});
+
+Deno.test("a machine that has no configuration yet gets the corrections at once", () => {
+  strictEqual(textOf(generateMember({ current: upgraded({}) })), textOf(generateMember({})));
+});
+
+Deno.test("the stored hash of user inputs is the same in every release", () => {
+  const cluster = fakeResource(Cluster, "c", { features: { diskEncryption: true } });
+  strictEqual(
+    hashUserInputs(factsOf({ cluster, texts: [LABEL] })),
+    "469fb674a2c7ec3f0f4422e45ba6cb01bbe214ab35af9ed3f63359ff54e69314",
+  );
+});

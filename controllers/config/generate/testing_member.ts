@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The generator's inputs for one member of a cluster. @module */
+
+import { ok } from "node:assert/strict";
+import type { Resource } from "../../../cosi/resource.ts";
+import { fakeResource } from "../../../cosi/testing.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { parseContract } from "../../../talos/config/contract.ts";
+import { makeJoinConfig } from "../../../talos/config/join_config.ts";
+import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";
+import { type ConfigFacts, planClusterMachineConfig } from "./config_plan.ts";
+
+/** The secrets of the cluster. */
+export const BUNDLE = await generateBundle({ contract: parseContract("v1.13"), nowMs: Date.now() });
+
+/** The inputs that tests vary. */
+export interface MemberInputs extends Partial<ConfigFacts> {
+  readonly contract?: string;
+  /** The Talos version that runs; by default that of the contract. */
+  readonly talos?: string;
+  readonly texts?: readonly string[];
+  readonly joinToken?: string;
+  readonly kubernetesVersion?: string;
+  readonly isWorker?: boolean;
+}
+
+/** All inputs of a member. */
+export function factsOf(inputs: MemberInputs): ConfigFacts {
+  const { contract = "v1.13", talos = `${contract}.0`, texts = [], joinToken = "first" } = inputs;
+  const ports = { eventSinkPort: 8091, logServerPort: 8092 };
+  const { config } = makeJoinConfig({ apiUrl: "https://batuta.example", joinToken, ...ports });
+  const patchIds = texts.map((_, at) => `p${at}`);
+  return {
+    cluster: undefined,
+    assignment: undefined,
+    configSecrets: [],
+    site: undefined,
+    factory: undefined,
+    current: undefined,
+    status: undefined,
+    settings: settingsOf(),
+    secrets: fakeResource(ClusterSecret, "c", {
+      data: new TextEncoder().encode(bundleToJson(BUNDLE)),
+    }),
+    version: fakeResource(ClusterConfigVersion, "c", { version: contract }),
+    credentials: fakeResource(TalosConfig, "c", {}),
+    balancer: fakeResource(LoadBalancerConfig, "c", { siderolinkEndpoint: "https://[fd00::1]:1" }),
+    joinConfig: fakeResource(MachineJoinConfig, "m", { config: { config } }),
+    genOptions: fakeResource(MachineConfigGenOption, "m", {
+      installImage: { talosVersion: talos, platform: "metal", schematicId: "s" },
+    }),
+    installDisk: fakeResource(MachineInstallDiskStatus, "m", { disk: "/dev/vda" }),
+    patches: fakeResource(ClusterMachineConfigPatch, "m", { patches: [...texts], patchIds }),
+    ...inputs,
+  };
+}
+
+/** Runs the generator, and returns its output as it is stored. */
+export function generateMember(inputs: MemberInputs): Resource<typeof ClusterMachineConfig> {
+  const { kubernetesVersion = "1.34.1", isWorker } = inputs;
+  const labels = { [LABEL_CLUSTER]: "c", ...!isWorker && { [LABEL_CONTROL_PLANE_ROLE]: "" } };
+  const plan = planClusterMachineConfig(
+    fakeResource(ClusterMachine, "m", { kubernetesVersion }, { labels }),
+    factsOf(inputs),
+    { factoryHost: "factory.example", template: undefined },
+  );
+  ok(plan.kind === "write", JSON.stringify(plan));
+  return fakeResource(ClusterMachineConfig, "m", plan.spec);
+}
+
+/** The text of a generated configuration. */
+export function textOf({ spec }: Resource<typeof ClusterMachineConfig>): string {
+  return new TextDecoder().decode(spec.data);
+}
