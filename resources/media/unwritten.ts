@@ -2,16 +2,19 @@
 
 import { defineResource, type ResourceType } from "../../cosi/resource.ts";
 import { ImageFactoryAuthSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../permissions.ts";
 
 /** Omni API types for boot media that are declared for compatibility. Nothing writes them yet. */
 export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
-  // Credentials for the image factory; one resource.
+  // Credentials for the image factory, which clients never get. Before a download, omnictl 1.10
+  // reads this type, and fails on any error but NotFound.
   defineResource({
     type: "ImageFactoryAuths.omni.sidero.dev",
     namespace: "default",
     schema: ImageFactoryAuthSpecSchema,
     writer: "nobody",
-    access: "hidden",
+    permissions: FOR_EVERYBODY,
+    access: "readOnly",
     display: {
       printColumns: [{ name: "Username", jsonPath: "{.username}" }],
     },

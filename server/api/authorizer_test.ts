@@ -29,7 +29,6 @@ const HIDDEN = [
   "EtcdBackupEncryptions.omni.sidero.dev",
   "EtcdBackupKeys.batuta.altlinux.org",
   "ExtensionStatuses.runtime.talos.dev",
-  "ImageFactoryAuths.omni.sidero.dev",
   "ImportedClusterSecrets.omni.sidero.dev",
   "IssuedJoinTokens.batuta.altlinux.org",
   "JoinTokenUses.batuta.altlinux.org",

@@ -5,8 +5,7 @@
  * operations.
  *
  * It is served under both Omni's service name and Batuta's. A missing method returns Unimplemented
- * with its name, so clients can fall back: without GetInstallationMediaURL, which only newer
- * clients call, they build the URL from FeaturesConfig.
+ * with its name.
  *
  * @module
  */

@@ -133,11 +133,10 @@ Deno.test("the management service limits schematic size and names unimplemented 
     });
     await rejects(client.kubeconfig({}), { code: "unimplemented", message: /"Kubeconfig"/ });
     await rejects(client.getBootAssetURL({}), { code: "unimplemented" });
-    await rejects(call("/management.ManagementService/GetInstallationMediaURL"), {
+    await rejects(call("/management.ManagementService/Nonsense"), {
       code: "unimplemented",
-      message: /unknown method GetInstallationMediaURL for service management\.ManagementService$/,
+      message: /unknown method Nonsense for service management\.ManagementService$/,
     });
-    await rejects(call("/management.ManagementService/Nonsense"), { code: "unimplemented" });
   }));
 
 Deno.test("the image factory gets the configured credentials, and a refusal names their keys", async () => {

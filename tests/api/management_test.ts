@@ -63,7 +63,7 @@ Deno.test("a schematic has the token and every option, or is refused with all re
     pxeUrl,
   );
   strictEqual(
-    (await management.getBootAssetURL({
+    (await management.getInstallationMediaURL({
       ...asset,
       bootAssetKind: Kind.DISK,
       format: "raw.xz",

@@ -57,6 +57,11 @@ const META_KEYS = { first: 10, last: 15 } as const;
 /** Creates the handlers. */
 export function mediaHandlers(options: MediaOptions): ManagementHandlers {
   const { state, authorizer, factory, config: { factoryUrls: urls }, clock } = options;
+  const getUrl: ManagementHandlers["getBootAssetURL"] = async (request, call) => {
+    const asset = assetOf(request, options);
+    await checkVersionExists(request.talosVersion.replace(/^v/, ""), options, call.signal);
+    return asset;
+  };
   return {
     createSchematic: async (request, call) => {
       const useGrpcTunnel = request.siderolinkGrpcTunnelMode === TunnelMode.ENABLED;
@@ -81,11 +86,8 @@ export function mediaHandlers(options: MediaOptions): ManagementHandlers {
         : "";
       return { schematicId, schematicYml, pxeUrl, grpcTunnelEnabled: useGrpcTunnel };
     },
-    getBootAssetURL: async (request, call) => {
-      const asset = assetOf(request, options);
-      await checkVersionExists(request.talosVersion.replace(/^v/, ""), options, call.signal);
-      return asset;
-    },
+    getBootAssetURL: getUrl,
+    getInstallationMediaURL: getUrl,
   };
 }
 
