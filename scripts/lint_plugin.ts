@@ -10,15 +10,14 @@
  */
 
 import { basename, relative } from "node:path";
+import { licenseOf } from "./license.ts";
 import { noMessageMatching } from "./lint_messages.ts";
 import { isTest, ROOT } from "./tree.ts";
 
 type Context = Deno.lint.RuleContext;
 type Visitor = Deno.lint.LintVisitor;
 
-const LICENSE_LINE = "// SPDX-License-Identifier: AGPL-3.0-or-later";
-
-/** Generated code has the license of its `.proto` files and needs no module comment. */
+/** Generated code needs no module comment. */
 const GENERATED = ["proto/gen/"];
 
 /** Generic suffixes that do not describe a type or a file. */
@@ -81,12 +80,12 @@ function reportFile(context: Context, message: string): void {
 
 /** Every source file has the license identifier in its first line, or after the shebang line. */
 function licenseLine(context: Context): Visitor {
-  if (isUnder(pathOf(context), GENERATED)) return {};
+  const line = `// SPDX-License-Identifier: ${licenseOf(pathOf(context))}`;
   return {
     Program() {
       const text = context.sourceCode.text.replace(/^#!.*\n/, "");
-      if (text.startsWith(`${LICENSE_LINE}\n`)) return;
-      reportFile(context, `The first line must be "${LICENSE_LINE}"`);
+      if (text.startsWith(`${line}\n`)) return;
+      reportFile(context, `The first line must be "${line}"`);
     },
   };
 }

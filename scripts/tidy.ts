@@ -10,6 +10,7 @@
 import { dirname, join, normalize } from "node:path";
 import { type Edge, readEdges } from "./module_graph.ts";
 import { findNonStandardTerms } from "./tidy_terms.ts";
+import { licenseOf } from "./license.ts";
 import {
   type Finding,
   isGenerated,
@@ -33,8 +34,6 @@ const VOCABULARIES: readonly string[] = ["resources/labels.ts"];
 /** Entry points of the executable, the client, the web UI and the Headlamp plug-in. */
 const ENTRIES = /^(?:main\.ts|client\/client\.d\.ts|ui\/\w+\/main\.tsx)$/;
 
-const AGPL = "SPDX-License-Identifier: AGPL-3.0-or-later";
-const MPL = "SPDX-License-Identifier: MPL-2.0";
 const MPL_NOTICE = "This Source Code Form is subject to the terms of the Mozilla Public";
 
 /** Text that is specific to one machine or ties the project to one package registry. */
@@ -71,16 +70,16 @@ export function findLongFiles(
   return findings;
 }
 
-/** Finds sources without the right license header: MPL in `proto/`, AGPL everywhere else. */
+/** Finds sources without the right license header. */
 export function findMissingLicenses(sources: ReadonlyMap<string, string>): Finding[] {
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
-    if (!/\.(?:tsx?|css|go|proto|sh)$/.test(file) && !text.startsWith("#!")) continue;
+    if (!/\.(?:tsx?|js|css|go|proto|sh)$/.test(file) && !text.startsWith("#!")) continue;
     const head = text.split("\n", text.startsWith("#!") ? 2 : 1).join("\n");
-    const license = file.startsWith("proto/") ? MPL : AGPL;
+    const license = `SPDX-License-Identifier: ${licenseOf(file)}`;
     if (!head.includes(license)) {
       findings.push({ file, line: 1, message: `must begin with "${license}"` });
-    } else if (license === MPL && !text.includes(MPL_NOTICE)) {
+    } else if (licenseOf(file) === "MPL-2.0" && !text.includes(MPL_NOTICE)) {
       findings.push({ file, line: 1, message: "lacks the notice of the MPL's Exhibit A" });
     }
   }

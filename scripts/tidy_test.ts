@@ -47,6 +47,8 @@ Deno.test("findMissingLicenses() requires the right license for each folder", ()
     "proto/good.proto": notice,
     "proto/agpl.proto": HEAD,
     "proto/gen/bare_pb.ts": "// SPDX-License-Identifier: MPL-2.0\n",
+    "client/agpl.js": HEAD,
+    "docs/examples/good.ts": notice,
     "docs/a.md": "# A\n",
   });
   deepStrictEqual(filesOf(findMissingLicenses(sources)), [
@@ -55,6 +57,7 @@ Deno.test("findMissingLicenses() requires the right license for each folder", ()
     "a/bad",
     "proto/agpl.proto",
     "proto/gen/bare_pb.ts",
+    "client/agpl.js",
   ]);
 });
 
