@@ -77,7 +77,7 @@ async function revoke({ state, clock, authorizer }: Context, call: Caller, given
   if (key?.spec.bearer === undefined || caller.role !== "Admin" && caller.keyId !== id) {
     throw new CodedError(
       "notFound",
-      'Cannot revoke the token: it is not in "batuta ctl token list", or you are not an Admin',
+      'Cannot revoke the token: it is not in "batuta ctl serviceaccount token list", or you are not an Admin',
     );
   }
   const info = describeToken(state, key, clock.nowMs());

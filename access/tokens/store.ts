@@ -48,7 +48,7 @@ export async function storeToken(
     throw new CodedError(
       "resourceExhausted",
       `Cannot issue a token: "${nameOf(identity)}" has the maximum of ${MAX_TOKENS_PER_ACCOUNT} ` +
-        'valid tokens; revoke some with "batuta ctl token revoke"',
+        'valid tokens; revoke some with "batuta ctl serviceaccount token revoke"',
     );
   }
   const token = newBearerToken();

@@ -9,12 +9,7 @@
  * @module
  */
 
-import {
-  Command,
-  type CommandUnknownOpts,
-  Help,
-  type HelpConfiguration,
-} from "@commander-js/extra-typings";
+import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import { serviceAccountCommand, userCommand, whoamiCommand } from "./account/command.ts";
 import { addressCommand } from "./address/command.ts";
 import { auditCommand } from "./audit/command.ts";
@@ -25,6 +20,7 @@ import { diskCommand } from "./disk/command.ts";
 import { doctorCommand } from "./doctor/command.ts";
 import { explainCommand } from "./explain/command.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
+import { type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
 import { historyCommands } from "./history/command.ts";
 import { joinTokenCommand } from "./join_token/command.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kubeconfig/command.ts";
@@ -130,15 +126,21 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
   },
 };
 
-/** An alias is a former spelling, so the help leaves it out. */
-const WITHOUT_ALIASES: HelpConfiguration = {
-  subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ""),
-  commandUsage: (command) => new Help().commandUsage(command).replace(/\|\S+/, ""),
+/** Released commands that another one replaces. They work, but no help lists them. */
+const FORMER = ["list", "watch", "token"];
+
+const SHORT_HELP: ShortHelp = {
+  commands: `login kubeconfig cluster patch template backup machine media explain doctor history
+    get apply user serviceaccount`.split(/\s+/),
+  others: "contexts, talosconfig, secrets, git sources, fleet upgrades, join tokens, providers, " +
+    "risks, reverts, other resource verbs, the audit log, notifications and server settings",
 };
 
 /** Hides aliases. A script can pass `--yes` to every command, without knowing which ones may ask. */
 function finish(command: CommandUnknownOpts): CommandUnknownOpts {
-  command.configureHelp(WITHOUT_ALIASES).commands.forEach(finish);
+  command.configureHelp({ ...WITHOUT_ALIASES, ...command.configureHelp() }).commands.forEach(
+    finish,
+  );
   if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
     return command;
   }
@@ -158,12 +160,15 @@ export function ctlCommand(only = ""): CommandUnknownOpts {
   });
   // `ctl` parses the connection options wherever they appear, and passes them to the subcommand.
   const ctl = serverCommand("ctl", "manage clusters and machines through a running server")
-    .configureHelp(WITHOUT_ALIASES).commandsGroup("This program:").helpCommand(true)
+    .commandsGroup("This program:").helpCommand(true)
     .hook("preAction", (parent, action) => {
       for (const [name, value] of Object.entries(parent.opts())) {
         action.setOptionValueWithSource(name, value, "cli");
       }
     });
-  for (const command of commands) ctl.addCommand(finish(command));
+  for (const command of commands) {
+    ctl.addCommand(command, { hidden: FORMER.includes(command.name()) });
+  }
+  finish(withShortHelp(ctl, SHORT_HELP));
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -124,6 +124,11 @@ function parseWords(words: readonly string[], commands: readonly CommandUnknownO
   return { command, args, option };
 }
 
+function visibleNames(group: CommandUnknownOpts | null | undefined): string[] {
+  return (group?.createHelp().visibleCommands(group) ?? []).map((each) => each.name())
+    .filter((name) => name !== "help");
+}
+
 async function findCandidates(
   words: readonly string[],
   commands: readonly CommandUnknownOpts[],
@@ -146,11 +151,8 @@ async function findCandidates(
     return option.argChoices?.map((choice) => choice.replace(/=.*/, "=")) ??
       await from(isGeneric ? option.name().split("-").at(-1) : value === "patch" ? "" : value);
   }
-  if (command === undefined) return commands.map((each) => each.name());
-  if (command.commands.length > 0) {
-    return command.createHelp().visibleCommands(command).map((each) => each.name())
-      .filter((name) => name !== "help");
-  }
+  if (command === undefined) return visibleNames(commands[0]?.parent);
+  if (command.commands.length > 0) return visibleNames(command);
   if (words.at(-1)?.startsWith("-")) {
     return command.options.flatMap(({ long, hidden }) => hidden ? [] : long ?? []);
   }
@@ -159,6 +161,9 @@ async function findCandidates(
     const name = command.registeredArguments[parsed.args.length]?.name();
     if (name !== "version") return await from(name);
     return await from(command.name() === "media" ? "talos" : "kubernetes");
+  }
+  if (type === undefined && command.name() === "explain") {
+    return [...await from("cluster"), ...await from("machine")];
   }
   if (type === undefined) return await withState(options, completeType);
   return hasIds ? await withState(options, (state) => completeId(state, type)) : [];

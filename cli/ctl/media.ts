@@ -27,7 +27,7 @@ export function mediaCommand(): CommandUnknownOpts {
       new Option("--arch <name>", "CPU architecture").choices(["amd64", "arm64"]).default("amd64"),
     )
     .addOption(
-      new Option("--board <name>", 'single-board computer; see "batuta ctl list sbcconfigs"')
+      new Option("--board <name>", 'single-board computer; see "batuta ctl get sbcconfigs"')
         .implies({ arch: "arm64", format: "raw.xz" }).conflicts(["platform", "secureBoot"]),
     )
     .option("--token <name>", "join token to embed (default: the default token)")

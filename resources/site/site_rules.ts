@@ -15,7 +15,7 @@ export const clusterSiteRules = defineRules({
       refuse("metadata.id", "must be the name of a cluster that is not being removed", id);
     }
     if (revision === NO_REVISION || revision !== "" && find(SiteRevision, revision)) return;
-    const rule = `must be "${NO_REVISION}" or a number from "batuta ctl list siterevisions"`;
+    const rule = `must be "${NO_REVISION}" or a number from "batuta ctl get siterevisions"`;
     refuse("spec.revision", rule, revision);
   })],
 });

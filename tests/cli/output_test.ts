@@ -44,9 +44,14 @@ async function run(endpoint: string, line: string, warnings: string[]): Promise<
 
 /** These never end, or need accounts or a setup that the tests of their features have. */
 const NOT_RUN = [
-  ...["watch", "source status", "provider status", "netboot dnsmasq", "audit"],
-  ...["disk recovery-key", "disk passphrase", "token create", "token exchange"],
-  ...["token list", "user list", "serviceaccount list"],
+  ...["source status", "provider status", "netboot dnsmasq", "audit"],
+  ...["disk recovery-key", "disk passphrase", "serviceaccount token create"],
+  ...[
+    "serviceaccount token exchange",
+    "serviceaccount token list",
+    "user list",
+    "serviceaccount list",
+  ],
 ];
 
 const NEXT = "1.12.12";
@@ -82,6 +87,7 @@ async function reading(
   const values: Record<string, string> = {
     cluster: CLUSTER,
     machine: uuid,
+    name: CLUSTER,
     type: "cluster",
     id: CLUSTER,
     patch: "patch",

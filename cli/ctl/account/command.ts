@@ -5,9 +5,20 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { roleOption, ttlOption } from "./shared.ts";
 import { commandGroup, listCommand, readingCommand, serverCommand, yesOption } from "../options.ts";
+import { tokenCommand } from "../token/command.ts";
 
 const EMAIL_HELP = "email address of the user";
 const NAME_HELP = "service account name";
+
+const API_EXAMPLE = `
+Call the JSON API with a token:
+  batuta ctl serviceaccount create ci --role Reader --no-key
+  TOKEN=$(batuta ctl serviceaccount token create ci)
+  curl -H "Authorization: Bearer $TOKEN" https://SERVER/api/v1/resources/clusters
+
+/api/v1/openapi.json lists the routes. The npm package exports a TypeScript client
+as "batuta/client". With a private CA, pass --cacert FILE to curl, and set
+NODE_EXTRA_CA_CERTS=FILE for Node.js.`;
 
 function setRoleCommand(argument: "<email>" | "<name>", help: string): CommandUnknownOpts {
   return serverCommand(
@@ -22,7 +33,7 @@ function setRoleCommand(argument: "<email>" | "<name>", help: string): CommandUn
 /** The command `user`. */
 export function userCommand(): CommandUnknownOpts {
   const load = () => import("./user.ts");
-  return commandGroup("user", "manage user accounts", [
+  return commandGroup("user", "manage users and their roles, such as read access", [
     serverCommand("create", "create a user").argument("<email>", EMAIL_HELP)
       .addOption(roleOption())
       .action(async (email, options) => (await load()).runCreate(email, options)),
@@ -42,29 +53,34 @@ export function userCommand(): CommandUnknownOpts {
 /** The command `serviceaccount`. */
 export function serviceAccountCommand(): CommandUnknownOpts {
   const load = () => import("./service_account.ts");
-  return commandGroup("serviceaccount", "manage service accounts for automation", [
-    serverCommand("create", "create a service account and print its key as environment variables")
-      .argument("<name>", NAME_HELP)
-      .addOption(roleOption())
-      .addOption(ttlOption())
-      .option("--no-key", "create no key, for an account that uses only bearer tokens")
-      .action(async (name, options) => (await load()).runCreate(name, options)),
-    serverCommand(
-      "renew",
-      "create another key; existing keys stay valid until they expire or are deleted",
-    )
-      .argument("<name>", NAME_HELP)
-      .addOption(ttlOption())
-      .action(async (name, options) => (await load()).runRenew(name, options)),
-    listCommand("list the keys of all service accounts and providers")
-      .action(async (options) => (await load()).runList(options)),
-    setRoleCommand("<name>", NAME_HELP),
-    serverCommand("delete", "delete a service account and revoke its keys and tokens")
-      .alias("destroy")
-      .argument("<name>", `${NAME_HELP}, or "infra-provider:<id>" for a provider`)
-      .addOption(yesOption())
-      .action(async (name, options) => (await load()).runDelete(name, options)),
-  ]);
+  return commandGroup(
+    "serviceaccount",
+    "manage service accounts and their API tokens, for scripts and curl",
+    [
+      serverCommand("create", "create a service account and print its key as environment variables")
+        .argument("<name>", NAME_HELP)
+        .addOption(roleOption())
+        .addOption(ttlOption())
+        .option("--no-key", "create no key, for an account that uses only bearer tokens")
+        .action(async (name, options) => (await load()).runCreate(name, options)),
+      serverCommand(
+        "renew",
+        "create another key; existing keys stay valid until they expire or are deleted",
+      )
+        .argument("<name>", NAME_HELP)
+        .addOption(ttlOption())
+        .action(async (name, options) => (await load()).runRenew(name, options)),
+      listCommand("list the keys of all service accounts and providers")
+        .action(async (options) => (await load()).runList(options)),
+      tokenCommand(),
+      setRoleCommand("<name>", NAME_HELP),
+      serverCommand("delete", "delete a service account and revoke its keys and tokens")
+        .alias("destroy")
+        .argument("<name>", `${NAME_HELP}, or "infra-provider:<id>" for a provider`)
+        .addOption(yesOption())
+        .action(async (name, options) => (await load()).runDelete(name, options)),
+    ],
+  ).addHelpText("after", API_EXAMPLE);
 }
 
 /** The command `whoami`. */

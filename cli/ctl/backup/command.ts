@@ -3,6 +3,7 @@
 /** Declares `batuta ctl backup`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { restoreCommand } from "../cluster/recovery_command.ts";
 import { commandGroup, optionalCluster, serverCommand } from "../options.ts";
 import { timeoutOption } from "../wait_options.ts";
 import { outputOption } from "../output/formats.ts";
@@ -39,9 +40,10 @@ export function listBackupsCommand(name: string): CommandUnknownOpts {
 
 /** The command `backup`. */
 export function backupCommand(): CommandUnknownOpts {
-  return commandGroup("backup", "back up clusters and the server", [
+  return commandGroup("backup", "back up and restore etcd, and back up the server", [
     createBackupCommand("create"),
     listBackupsCommand("list").alias("ls"),
+    restoreCommand(),
     serverCommand(
       "bucket",
       "store backups in an S3 bucket, with the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",

@@ -3,7 +3,6 @@
 /** Declares `batuta ctl cluster` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { collect } from "../../repeated_option.ts";
 import { adoptCommand } from "../adoption/command.ts";
 import { maintenanceCommands } from "../maintenance/command.ts";
 import {
@@ -21,6 +20,7 @@ import {
 import { disruptionCommands } from "./disruption_command.ts";
 import { handoverCommands } from "./handover_command.ts";
 import { lifecycleCommands } from "./lifecycle_command.ts";
+import { recoverCommand, restoreCommand } from "./recovery_command.ts";
 import { waitingCommand, withWaitDuration } from "../wait_options.ts";
 import { outputOption } from "../output/formats.ts";
 import { createBackupCommand, listBackupsCommand } from "../backup/command.ts";
@@ -166,43 +166,6 @@ function protectCommand(name: "protect" | "unprotect", description: string): Com
   );
 }
 
-function recoveryCommand(name: string, description: string) {
-  return onCluster(name, description)
-    .option("--dry-run", "run all checks and show the plan, but change nothing")
-    .option(
-      "--without <machines>",
-      "comma-separated control planes to leave out of the etcd restore or recovery; they must be powered off",
-      collect,
-    )
-    .option("--confirm <cluster>", "skip the confirmation prompt by repeating the cluster name")
-    .addOption(yesOption());
-}
-
-function etcdCommands(): CommandUnknownOpts[] {
-  return [
-    recoveryCommand("restore", "restore etcd from a backup; shows the plan and asks first")
-      .argument("<backup>", 'backup name, or "latest"')
-      .option(
-        "--no-copy",
-        "do not back up the current etcd data first, before the restore overwrites it",
-      )
-      .action(async (cluster, backup, options) =>
-        (await import("./restore.ts")).runClusterRestore(cluster, backup, options)
-      ),
-    recoveryCommand(
-      "recover",
-      "recover etcd from a surviving member after quorum is lost; shows the plan and asks first",
-    )
-      .option(
-        "--from <machine>",
-        "control plane whose etcd data to use (default: the most up-to-date)",
-      )
-      .action(async (cluster, options) =>
-        (await import("./restore.ts")).runClusterRestore(cluster, undefined, options)
-      ),
-  ];
-}
-
 function rotateCommand(): CommandUnknownOpts {
   return waitingCommand("rotate", "rotate the Talos CA or the Kubernetes CA of a cluster", {
     wait: true,
@@ -241,7 +204,7 @@ export function clusterCommand(): CommandUnknownOpts {
       protectCommand("protect", "turn on deletion protection, which allows all other changes"),
       protectCommand("unprotect", "turn off deletion protection"),
     ]),
-    ...underHeading("Recover", [...etcdCommands(), releaseCommand()]),
+    ...underHeading("Recover", [restoreCommand(), recoverCommand(), releaseCommand()]),
     ...underHeading("Move in and out", [adoptCommand(), ...handoverCommands()]),
   ], [createBackupCommand("backup"), listBackupsCommand("backups")]);
 }

@@ -3,16 +3,16 @@
 /** Declares `batuta ctl explain`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { namespaceOption, readingCommand, typeArgument } from "../options.ts";
+import { namespaceOption, readingCommand } from "../options.ts";
 
 /** The command `explain`. */
 export function explainCommand(): CommandUnknownOpts {
   return readingCommand(
     "explain",
-    "show why a resource has not reached its desired state, and how to fix it",
+    "show why a cluster, a node or another resource is not ready, and how to fix it",
   )
-    .addArgument(typeArgument())
-    .argument("<id>", "resource ID")
+    .argument("<name>", "cluster or machine; before an ID, a resource type")
+    .argument("[id]", "resource ID")
     .addOption(namespaceOption())
     .option(
       "--verbose",

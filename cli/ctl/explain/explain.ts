@@ -15,6 +15,7 @@ import {
 import { create } from "@bufbuild/protobuf";
 import { print, timeOrNull } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { findTarget } from "./target.ts";
 
 interface ExplainOptions extends ConnectOptions {
   readonly namespace?: string | undefined;
@@ -24,12 +25,13 @@ interface ExplainOptions extends ConnectOptions {
 /** Prints why a resource has not reached its desired state, and how to fix that. */
 export async function runExplain(
   word: string,
-  name: string,
+  id: string | undefined,
   options: ExplainOptions & OutputOptions,
 ): Promise<void> {
   const { text, obstacles } = await withState(
     options,
-    (state, channel) => explain({ state, channel }, word, name, options),
+    async (state, channel) =>
+      explain({ state, channel }, ...await findTarget(state, word, id), options),
   );
   print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
 }

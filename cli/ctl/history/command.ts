@@ -9,7 +9,7 @@ import { outputOption } from "../output/formats.ts";
 /** The commands `history` and `revert`. */
 export function historyCommands(): CommandUnknownOpts[] {
   return [
-    serverCommand("history", "list the changes that clients made, newest first")
+    serverCommand("history", "show who changed what, newest first")
       .argument("[type]", "resource type, or the number of one change to show with its diff")
       .argument("[id]", "resource ID")
       .option("-c, --cluster <name>", "list only the changes of this cluster")

@@ -25,7 +25,7 @@ export function bearerSigner(server: string, value: string): Signer {
     throw new CodedError(
       "invalidArgument",
       `Cannot read BATUTA_TOKEN: it must be a whole token (${TOKEN_PREFIX}…) from ` +
-        '"batuta ctl token create" or "batuta ctl token exchange"',
+        '"batuta ctl serviceaccount token create" or "batuta ctl serviceaccount token exchange"',
     );
   }
   requireTls(server, "BATUTA_TOKEN");

@@ -217,7 +217,7 @@ function identityCommands(): CommandUnknownOpts[] {
     onMachine("revoke", "disconnect a machine immediately and refuse it until it is readmitted")
       .option(
         "--reason <text>",
-        'why the machine is revoked, shown by "batuta ctl list machinerevocations"',
+        'why the machine is revoked, shown by "batuta ctl get machinerevocations"',
       )
       .action(async (machine, options) => (await load()).runMachineRevoke(machine, options)),
     onMachine(

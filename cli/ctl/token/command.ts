@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Declares `batuta ctl token`. @module */
+/** Declares `batuta ctl serviceaccount token`, which was released as `ctl token`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl token`: creates, lists, revokes and exchanges bearer tokens. @module */
+/** `batuta ctl serviceaccount token`: creates, lists, revokes and exchanges bearer tokens. @module */
 
 import { isBearerToken, tokenIdOf } from "../../../access/signature/bearer.ts";
 import { sh } from "../../../base/shell.ts";
@@ -60,7 +60,7 @@ function printIssued({ token, info }: IssuedToken, { output }: ListOptions): voi
   if (isData(output)) return;
   console.error(
     `batuta: the token is shown only once and expires at ${row?.expires}; ` +
-      `to revoke it, run "${sh`batuta ctl token revoke ${row?.id ?? ""}`}"`,
+      `to revoke it, run "${sh`batuta ctl serviceaccount token revoke ${row?.id ?? ""}`}"`,
   );
 }
 
