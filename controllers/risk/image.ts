@@ -7,7 +7,7 @@ import type { Reason } from "../../base/reason.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { isStockInstaller } from "../../talos/config/adoption/findings.ts";
 import { argumentName, joinUrlOf } from "../../resources/talos/kernel_arguments.ts";
-import { findExtensions } from "../config/image/renamed_extensions.ts";
+import { findExtensions } from "../../resources/talos/renamed_extensions.ts";
 import type { RunningImage } from "../config/image/running_image.ts";
 import {
   embeddedConfigOf,

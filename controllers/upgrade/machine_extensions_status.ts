@@ -8,7 +8,7 @@ import { MachineExtensionsStatusSpec_Item_Phase as Phase } from "../../proto/gen
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
 import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
-import { findExtensions } from "../config/image/renamed_extensions.ts";
+import { findExtensions } from "../../resources/talos/renamed_extensions.ts";
 import { schematicParts } from "../../talos/config/schematic_text.ts";
 
 export function machineExtensionsStatusController(): Controller {

@@ -16,7 +16,7 @@ import type { ClusterSources } from "../../../resources/cluster/image_sources.ts
 import { isSameSchematic } from "../../upgrade/system_image.ts";
 import type { ImageSettings } from "./image_settings.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
-import { findExtensions } from "./renamed_extensions.ts";
+import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";
 import {
   changeOverlay,
   changeSchematic,

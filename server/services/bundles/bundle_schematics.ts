@@ -12,7 +12,7 @@ import {
   rejoinSchematic,
   withoutJoinToken,
 } from "../../../controllers/config/image/rejoin_schematic.ts";
-import { findExtensions } from "../../../controllers/config/image/renamed_extensions.ts";
+import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";
 import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import type { BundledSchematic } from "../../../registry/description.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
