@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { findExtensions } from "./renamed_extensions.ts";
+import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";
 import { findSchematic, type SchematicQuestion } from "./schematic_change.ts";
 import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 
