@@ -99,7 +99,9 @@ function moveFields(draft: Draft, targets: Targets): void {
   for (const { from, kind, to, convert = (same: unknown) => same } of MOVES) {
     const value = targets.has(kind) ? take(draft, from) : undefined;
     if (value === undefined || value === "") continue;
-    put(draft, kind, to, convert(value));
+    // The older form appends search domains, and the document replaces them.
+    const earlier = to === "searchDomains.domains" ? read(draft, to, kind) : undefined;
+    put(draft, kind, to, earlier === undefined ? convert(value) : [earlier, value].flat());
     if (kind === "HostnameConfig") put(draft, kind, "auto", "off");
   }
   if (!targets.has(ADMISSION_KIND)) return;

@@ -197,3 +197,12 @@ Deno.test("adviseOnConflicts() names what to write instead of a field that is no
     match(adviseOnConflicts(loadConfig(config)).get(errorsOf(config).at(-1) ?? "") ?? "", advice);
   }
 });
+
+Deno.test("search domains of the older form are appended, and those of the document replace", () => {
+  const base = "apiVersion: v1alpha1\nkind: ResolverConfig\nsearchDomains: {domains: [a.org]}\n";
+  const older = (name: string) => `machine: {network: {searchDomains: [${name}]}}`;
+  const domainsAfter = (...patches: string[]) =>
+    applyConvertedPatches(base, patches, true).match(/\w\.org/g)?.join(" ");
+  strictEqual(domainsAfter(older("b.org"), older("c.org")), "a.org b.org c.org");
+  strictEqual(domainsAfter(older("b.org"), base.replace("a.org", "c.org")), "c.org");
+});

@@ -6,8 +6,8 @@
  * - scalars replace; the zero value does so only where absence differs from it;
  * - types with fields and mappings merge, lists are appended, unless the field table says that a
  *   value is replaced or that items with an equal key are merged;
- * - sizes and expressions follow the patch even when it leaves them out, as soon as it mentions the
- *   document (a quirk of Talos that results depend on).
+ * - sizes, expressions and booleans that are not pointers follow the patch even when it leaves them
+ *   out, as soon as it mentions their parent (a quirk of Talos that results depend on).
  *
  * @module
  */
@@ -155,10 +155,10 @@ function formOf(value: unknown): string {
   return typeof value === "object" ? "mapping" : typeof value;
 }
 
-/** Whether omitting a field in a patch can change it: true if it has sizes or CEL expressions. */
+/** Whether omitting a field in a patch can change it: true if it has sizes, CEL expressions or plain booleans. */
 function followsAbsence(type: ConfigType): boolean {
   if (type.form === "scalar") {
-    return !type.isPointer && ["byteSize", "cel"].includes(type.scalar);
+    return !type.isPointer && ["bool", "byteSize", "cel"].includes(type.scalar);
   }
   return type.form === "struct" && !type.isPointer && structFollowsAbsence(type.struct);
 }

@@ -21,7 +21,7 @@ BondConfig@12 apiVersion?:str kind:str name:str hardwareAddr?:mac links?:[str]
   xmitHashPolicy?:*%BondXmitHashPolicy arpInterval?:*uint32 arpIpTargets?:[addr]
   nsIp6Targets?:[addr] arpValidate?:*%ArpValidate arpAllTargets?:*%ArpAllTargets
   lacpRate?:*%LacpRate failOverMac?:*%FailOverMac adSelect?:*%AdSelect adActorSysPrio?:*uint16
-  adUserPortKey?:*uint16 adLACPActive?:*%OffOn primary?:*str@14 primaryReselect?:*%PrimaryReselect
+  adUserPortKey?:*uint16 adLACPActive?:*%OffOn primary?:*str@15 primaryReselect?:*%PrimaryReselect
   resendIGMP?:*uint32 minLinks?:*uint32 lpInterval?:*uint32 packetsPerSlave?:*uint32
   numPeerNotif?:*uint8 tlbLogicalLb?:*uint8 allSlavesActive?:*uint8 peerNotifDelay?:*uint32
   missedMax?:*uint8 up?:*bool mtu?:uint32 addresses?:[AddressConfig] routes?:[RouteConfig]
@@ -67,7 +67,7 @@ IngressRule subnet:prefix except?:prefix
 ResolverConfig@12 apiVersion?:str kind:str nameservers?:[NameserverConfig]
   searchDomains?:SearchDomainsConfig hostDNS?:NetworkHostDNSConfig@14
 NameserverConfig address:addr protocol?:%DnsProtocol@14 tlsServerName?:str@14
-SearchDomainsConfig domains??:[str] disableDefault?:*bool
+SearchDomainsConfig domains??:=[str] disableDefault?:*bool
 NetworkHostDNSConfig enabled?:*bool forwardKubeDNSToHost?:*bool resolveMemberNames?:*bool
 RoutingRuleConfig@13 apiVersion?:str kind:str name:str src?:prefix dst?:prefix table:routingTable
   action?:%RoutingRuleAction iifName?:str oifName?:str fwMark?:uint32 fwMask?:uint32

@@ -32,6 +32,9 @@ import { V1ALPHA1_MACHINE_FIELDS } from "./v1alpha1_machine.ts";
 /** The kind of the document that has no `kind`. */
 export const MAIN_KIND = "v1alpha1";
 
+/** The Talos release whose configuration library the field tables are compared with. */
+export const SCHEMA_VERSION = "1.14.1";
+
 /** The scalar types, each with its own syntax. */
 export type ScalarName =
   | "addr"

@@ -54,7 +54,7 @@ ContainerMount userVolume?:*UserVolumeMount tmpfs?:*TmpfsMount hostPath?:*HostPa
 UserVolumeMount name:str destination:str options?:[str]
 TmpfsMount destination:str size?:str options?:[str]
 HostPathMount source:str destination:str options?:[str]
-ContainerSecurity profile?:str capabilities?:*ContainerCapabilities
+ContainerSecurity profile?:str capabilities?:*ContainerCapabilities machinedAccess?:bool
 ContainerCapabilities add?:[str] drop?:[str]
 ContainerNetwork mode?:str
 ContainerResources limits?:*ContainerResourceLimits

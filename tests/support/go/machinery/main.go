@@ -4,7 +4,7 @@
 //
 // It reads one JSON object a line from standard input and writes one for each. With the argument
 // "bench" it measures instead, and prints one figure a line. With "discovery" it runs the public
-// client of the discovery service.
+// client of the discovery service. With "fields" it lists the fields of all documents.
 package main
 
 import (
@@ -92,6 +92,12 @@ func main() {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
+
+		return
+	}
+
+	if len(os.Args) > 1 && os.Args[1] == "fields" {
+		printFields()
 
 		return
 	}
