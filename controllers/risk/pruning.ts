@@ -33,10 +33,12 @@ type TextOf = (group: ManifestGroup) => string;
 /** What the next sync of a group deletes. */
 export interface Pruning {
   readonly objects: readonly ObjectName[];
+  /** The objects that leave the group, and that Helm's resource policy keeps. */
+  readonly kept: readonly ObjectName[];
   readonly risks: readonly Risk[];
 }
 
-const NOTHING: Pruning = { objects: [], risks: [] };
+const NOTHING: Pruning = { objects: [], kept: [], risks: [] };
 const MAX_NAMED = 20;
 
 /** Parsing a large group takes long, and most calls are for groups that have not changed. */
@@ -89,15 +91,20 @@ export function findPruning(
   try {
     const own = keysWantedBy([group], textOf);
     if (present.every((each) => own.has(objectKey(each)))) return NOTHING;
-    const kept = keysWantedBy(all, textOf).union(new Set(UNDELETABLE_NAMESPACES.map(namespaceKey)));
-    const objects = present.filter((each) => !kept.has(objectKey(each)));
+    const wanted = keysWantedBy(all, textOf);
+    const leftovers = present.filter((each) => !wanted.has(objectKey(each)));
+    const kept = leftovers.filter(({ isKept }) => isKept);
+    const needed = new Set(
+      [...UNDELETABLE_NAMESPACES, ...kept.map(({ namespace }) => namespace)].map(namespaceKey),
+    );
+    const objects = leftovers.filter((each) => !each.isKept && !needed.has(objectKey(each)));
     const name = withoutPosition(group.metadata.id);
     // A template renumbers a group by creating it under a new ID and deleting the old one.
     const next = all.find(({ metadata }) =>
       metadata.phase === "running" && withoutPosition(metadata.id) === name
     );
     const declared = next && declaredBy(next, textOf);
-    return { objects, risks: risksOf(name, objects, present.length, declared) };
+    return { objects, kept, risks: risksOf(name, objects, present.length, declared) };
   } catch (error) {
     // A sync deletes nothing while a group is unreadable.
     if (codeOf(error) === "invalidArgument") return NOTHING;

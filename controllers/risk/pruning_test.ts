@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
-import { formatObjectName, parseManifests } from "../../lang/yaml/manifests.ts";
+import { formatObjectName, hasKeepPolicy, parseManifests } from "../../lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import {
   KubernetesManifestGroup,
@@ -40,12 +40,13 @@ function group(
 
 function pruning(applied: string[], next: ManifestGroup, ...others: ManifestGroup[]) {
   const objects = parseManifests(applied.join("\n---\n"))
-    .map(({ group, kind, namespace, name }) => ({
+    .map(({ group, kind, namespace, name, object }) => ({
       group,
       kind,
       namespace,
       name,
       state: "applied",
+      isKept: hasKeepPolicy(object),
     }));
   const status = fakeResource(KubernetesManifestGroupStatus, ID, { objects });
   return findPruning(next, status, others, ({ spec }) => spec.data);
@@ -78,7 +79,7 @@ Deno.test("other pruning is no risk, and objects that stay are not pruned", () =
       pruning([NAMESPACE], group([], { annotations: { [ANNOTATION_DRY_RUN]: "" } })),
       pruning([NAMESPACE], group(["{not a manifest"])),
     ]
-  ) deepStrictEqual(stays, { objects: [], risks: [] });
+  ) deepStrictEqual(stays, { objects: [], kept: [], risks: [] });
 });
 
 Deno.test("a risk keeps its identity while objects disappear, but not for other content", () => {
@@ -86,4 +87,13 @@ Deno.test("a risk keeps its identity while objects disappear, but not for other 
   const first = changeOf([NAMESPACE, CLAIM, A], group([A]));
   strictEqual(changeOf([NAMESPACE, A], group([A])), first);
   notStrictEqual(changeOf([NAMESPACE, A], group([])), first);
+});
+
+Deno.test("an object with Helm's keep policy, and its namespace, are no deletion and no risk", () => {
+  const keptClaim = CLAIM.replace('"name"', '"annotations":{"helm.sh/resource-policy":"keep"},$&');
+  const { objects, kept, risks } = pruning([NAMESPACE, keptClaim, A, B], group([A]));
+  deepStrictEqual(
+    [objects.map(formatObjectName), kept.map(formatObjectName), risks],
+    [["ConfigMap/x/b"], ["PersistentVolumeClaim/data/db"], []],
+  );
 });

@@ -5,7 +5,8 @@
  * dry run.
  *
  * An object is added to the inventory before it is applied, and removed from it after its deletion.
- * Only objects that this inventory owns are pruned, and only after all others were applied.
+ * Only objects that this inventory owns are pruned, and only after all others were applied. Every
+ * caller has the same policy, {@linkcode whyKept}. A kept object is reported and leaves the inventory.
  *
  * @module
  */
@@ -14,12 +15,14 @@ import { isDeepStrictEqual } from "node:util";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import {
   formatObjectName,
+  hasKeepPolicy,
   holdsData,
+  type KEPT_FOR,
   type Manifest,
   objectKey,
   UNDELETABLE_NAMESPACES,
 } from "../../lang/yaml/manifests.ts";
-import { asText, asTree, type Tree, valueAt } from "../objects.ts";
+import { asTree, type Tree, valueAt } from "../objects.ts";
 import {
   OWN_INVENTORY,
   OWNER,
@@ -39,8 +42,8 @@ export interface SyncOptions extends ApplyOptions {
   readonly adopts: "none" | "unowned" | "all";
   /** How objects that were removed from the set are handled. `release` only stops tracking them. */
   readonly leftovers: "delete" | "keep" | "release";
-  /** The caller gets consent before data is lost. Otherwise leftovers with data are released. */
-  readonly deletesData?: boolean;
+  /** Whether the user has agreed to lose the data of a leftover. By default, nobody has. */
+  readonly mayLoseData?: (ref: ObjectRef) => boolean;
   /** Only creates missing objects. Updates nothing and adds nothing to the inventory. */
   readonly onlyCreates?: boolean;
   /** Whether another set contains the object, in which case it is released instead of deleted. */
@@ -60,6 +63,8 @@ export interface ObjectOutcome {
   readonly before?: Tree | undefined;
   readonly after?: Tree;
   readonly error?: string;
+  /** Why a leftover is not deleted. Its change is `none`. */
+  readonly keptFor?: keyof typeof KEPT_FOR;
   /** The state of a Helm hook that is due. */
   readonly hook?: "pending" | "running" | "failed";
   /** The rest of the set waits for this object, and has no outcome. */
@@ -103,14 +108,15 @@ export async function* syncManifests(
   if (options.leftovers === "keep") return;
   const leftovers = [...listed.difference(keys)].flatMap((key) => parseObjectKey(key) ?? [])
     .filter((ref) => options.leftovers === "delete" && !options.isWantedElsewhere?.(ref))
-    .filter((ref) => options.deletesData || !holdsData(ref))
     .sort((a, b) => rankOf(b) - rankOf(a));
+  const staying: ObjectRef[] = [...wanted];
   for (const ref of leftovers) {
-    const outcome = await deleteOne(client, ref, wanted, {
+    const outcome = await pruneOne(client, ref, staying, {
       ...options,
       isDryRun: isDryRun || !isWhole || options.mayDelete?.(ref) === false,
     }).catch((error) => failed(client, { ref, change: "deleting" }, error));
     if (outcome?.change === "deleting") keys.add(objectKey(ref));
+    if (outcome?.keptFor !== undefined) staying.push(ref);
     if (outcome !== undefined) yield outcome;
   }
   if (!isDryRun && keys.size < all.size) {
@@ -208,24 +214,35 @@ export async function checkOwner(
   }
 }
 
-async function deleteOne(
+/** The pruning policy. */
+function whyKept(
+  leftover: Manifest,
+  staying: readonly ObjectRef[],
+  { mayLoseData }: SyncOptions,
+): ObjectOutcome["keptFor"] {
+  if (hasKeepPolicy(leftover.object)) return "helm";
+  // Deleting a namespace or a CRD also deletes all objects in it.
+  const isNeeded = leftover.kind === "Namespace"
+    ? UNDELETABLE_NAMESPACES.includes(leftover.name) ||
+      staying.some(({ namespace }) => namespace === leftover.name)
+    : staying.some((each) => definitionOf(each, [leftover]));
+  if (isNeeded) return "inUse";
+  return holdsData(leftover) && !mayLoseData?.(leftover) ? "data" : undefined;
+}
+
+async function pruneOne(
   client: ObjectClient,
   ref: ObjectRef,
-  wanted: readonly Manifest[],
-  { inventory, isDryRun }: SyncOptions,
+  staying: readonly ObjectRef[],
+  options: SyncOptions,
 ): Promise<ObjectOutcome | undefined> {
+  const { inventory, isDryRun } = options;
   const live = await client.find(ref);
   if (live === undefined || ownerOf(live) !== inventory) return undefined;
-  const policy = valueAt(live, "metadata", "annotations", "helm.sh/resource-policy");
-  if (asText(policy).trim().toLowerCase() === "keep") return undefined;
   // A key that was written before the kind was known may wrongly include a namespace.
   if ((valueAt(live, "metadata", "namespace") ?? "") !== ref.namespace) return undefined;
-  // Deleting a namespace or a CRD also deletes all objects in it.
-  const isNeeded = ref.kind === "Namespace"
-    ? UNDELETABLE_NAMESPACES.includes(ref.name) ||
-      wanted.some(({ namespace }) => namespace === ref.name)
-    : wanted.some((each) => definitionOf(each, [{ ...each, object: live }]));
-  if (isNeeded) return undefined;
+  const keptFor = whyKept({ version: "", ...ref, object: live }, staying, options);
+  if (keptFor !== undefined) return { ref, change: "none", keptFor };
   const before = objectForDiff(live);
   if (isDryRun) return { ref, change: "deleting", before };
   if (!valueAt(live, "metadata", "deletionTimestamp")) await client.remove(ref, live);

@@ -16,7 +16,7 @@ const OPTIONS: SyncOptions = {
   leftovers: "delete",
 };
 
-/** Applies the objects and then an empty set. Returns the names of the deleted objects. */
+/** Applies the objects and then an empty set. Returns what is deleted, and what is kept and why. */
 async function prune(objects: readonly string[], options: Partial<SyncOptions>): Promise<string[]> {
   const [stored, deleted] = [new Map<string, Tree>(), [] as string[]];
   const client = {
@@ -32,15 +32,17 @@ async function prune(objects: readonly string[], options: Partial<SyncOptions>):
     },
   } as unknown as ObjectClient;
   for (const manifests of [parseManifests(objects.join("\n---\n")), []]) {
-    await Array.fromAsync(syncManifests(client, manifests, { ...OPTIONS, ...options }));
+    for await (const each of syncManifests(client, manifests, { ...OPTIONS, ...options })) {
+      if (each.keptFor) deleted.push(`${each.ref.name} kept: ${each.keptFor}`);
+    }
   }
   deepStrictEqual(await readInventory(client, OPTIONS.inventory), new Set());
   return deleted.filter((name) => name !== OPTIONS.inventory).sort();
 }
 
-function objectOf(kind: string, name: string, policy = ""): string {
+function objectOf(kind: string, name: string, policy = "", namespace = ""): string {
   const annotations = { "helm.sh/resource-policy": policy };
-  return JSON.stringify({ apiVersion: "v1", kind, metadata: { name, annotations } });
+  return JSON.stringify({ apiVersion: "v1", kind, metadata: { name, namespace, annotations } });
 }
 
 Deno.test("pruning keeps an object with Helm's resource policy, as Helm spells it", async () => {
@@ -48,17 +50,27 @@ Deno.test("pruning keeps an object with Helm's resource policy, as Helm spells i
   const secrets = Object.entries(policies).map(([name, policy]) =>
     objectOf("Secret", name, policy)
   );
-  deepStrictEqual(await prune(secrets, {}), ["c", "d"]);
+  deepStrictEqual(await prune(secrets, {}), ["a kept: helm", "b kept: helm", "c", "d"]);
 });
 
-Deno.test("pruning deletes an object with data only if the caller can get consent", async () => {
-  const objects = ["Namespace", "PersistentVolumeClaim", "ConfigMap"].map((kind) =>
-    objectOf(kind, kind.toLowerCase())
-  );
-  deepStrictEqual(await prune(objects, {}), ["configmap"]);
-  deepStrictEqual(await prune(objects, { deletesData: true }), [
-    "configmap",
-    "namespace",
-    "persistentvolumeclaim",
+Deno.test("pruning deletes only the data that the user has agreed to lose", async () => {
+  const objects = [
+    objectOf("Namespace", "shop"),
+    objectOf("PersistentVolumeClaim", "claim"),
+    objectOf("ConfigMap", "map"),
+  ];
+  deepStrictEqual(await prune(objects, {}), ["claim kept: data", "map", "shop kept: data"]);
+  deepStrictEqual(await prune(objects, { mayLoseData: ({ name }) => name === "shop" }), [
+    "claim kept: data",
+    "map",
+    "shop",
+  ]);
+});
+
+Deno.test("pruning does not delete a kept object through its namespace", async () => {
+  const objects = [objectOf("Namespace", "shop"), objectOf("Secret", "key", "keep", "shop")];
+  deepStrictEqual(await prune(objects, { mayLoseData: () => true }), [
+    "key kept: helm",
+    "shop kept: inUse",
   ]);
 });

@@ -163,3 +163,18 @@ export function holdsData(name: ObjectName): boolean {
   return isPrerequisite(name) ||
     name.group === "" && /^PersistentVolume(?:Claim)?$/.test(name.kind);
 }
+
+/** Whether an object has the annotation with which Helm leaves it behind. */
+export function hasKeepPolicy(object: unknown): boolean {
+  const metadata = isTree(object) ? object.metadata : undefined;
+  const annotations = isTree(metadata) ? metadata.annotations : undefined;
+  const policy = isTree(annotations) ? annotations["helm.sh/resource-policy"] : undefined;
+  return typeof policy === "string" && policy.trim().toLowerCase() === "keep";
+}
+
+/** The reasons for which pruning keeps an object, each worded to follow the object's name. */
+export const KEPT_FOR = {
+  helm: "has helm.sh/resource-policy: keep",
+  inUse: "is needed by other objects",
+  data: "holds data",
+} as const;

@@ -120,6 +120,7 @@ function manifestsCommand(): CommandUnknownOpts {
     "show pending changes to kube-proxy, CoreDNS and other bootstrap manifests",
   )
     .option("--apply", "apply the manifest changes and wait for the new pods")
+    .option("--delete-data", "also prune Namespaces, CRDs, volumes and claims; asks first")
     .action(async (cluster, options) =>
       (await import("./manifests.ts")).runClusterManifests(cluster, options)
     );

@@ -2,40 +2,85 @@
 
 /** `batuta ctl cluster manifests`: how the bootstrap manifests differ from the cluster. @module */
 
+import { oneLine } from "../../../base/words.ts";
+import { KEPT_FOR } from "../../../lang/yaml/manifests.ts";
 import {
   KubernetesSyncManifestResponse_ResponseType as ResponseType,
   ManagementService,
 } from "../../../proto/gen/omni/management_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../rpc/client.ts";
+import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { oneLine } from "../../../base/words.ts";
-import { print } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
+import { print } from "../output/print.ts";
 
-/** Prints the differences, and applies them when asked. */
+interface ManifestOptions extends ConnectOptions, ConfirmOptions, OutputOptions {
+  readonly apply?: boolean;
+  readonly deleteData?: boolean;
+}
+
+const REASONS: Readonly<Record<string, string>> = KEPT_FOR;
+
+function sync(channel: Channel, cluster: string, dryRun: boolean, deleteData: string[] = []) {
+  return createClient(ManagementService, channel)
+    .kubernetesSyncManifests({ dryRun, deleteData }, { metadata: { context: cluster } });
+}
+
+/** The objects whose data the sync may delete. On a terminal, the user agrees to this list. */
+async function chooseDeletions(
+  channel: Channel,
+  cluster: string,
+  options: ManifestOptions,
+): Promise<string[]> {
+  if (!options.deleteData) return [];
+  // A namespace is needed while it has a claim that is kept, and holds data when that goes too.
+  const paths = (await Array.fromAsync(sync(channel, cluster, true)))
+    .filter(({ keptFor }) => keptFor === "data" || keptFor === "inUse").map(({ path }) => path);
+  const deleted = (await Array.fromAsync(sync(channel, cluster, true, paths)))
+    .filter(({ path, skipped }) => !skipped && paths.includes(path)).map(({ path }) => path);
+  if (options.apply && deleted.length > 0) {
+    const effects = deleted.map((path) => `Deletes ${path}, with the data in it.`);
+    confirm({ effects, question: `Delete data in cluster ${cluster}?`, name: "delete" }, options);
+  }
+  return deleted;
+}
+
+/** Prints the differences and the objects that pruning keeps, and applies them when asked. */
 export async function runClusterManifests(
   cluster: string,
-  options: ConnectOptions & OutputOptions & { readonly apply?: boolean },
+  options: ManifestOptions,
 ): Promise<void> {
+  const { apply: applied = false } = options;
   await withState(options, async (_state, channel) => {
-    const replies = createClient(ManagementService, channel).kubernetesSyncManifests({
-      dryRun: !options.apply,
-    }, { metadata: { context: cluster } });
+    const replies = sync(
+      channel,
+      cluster,
+      !applied,
+      await chooseDeletions(channel, cluster, options),
+    );
     const say = (text: string) => isData(options.output) || console.log(text);
-    const changes = [];
-    for await (const { responseType, path, diff, skipped } of replies) {
+    const [changes, kept] = [[], []] as [object[], object[]];
+    for await (const { responseType, path, diff, skipped, keptFor } of replies) {
       if (responseType === ResponseType.ROLLOUT) say(`waiting for the pods of ${oneLine(path)}`);
-      else if (!skipped) {
+      else if (keptFor !== "") {
+        kept.push({ path, reason: keptFor });
+        const advice = keptFor !== "data"
+          ? ""
+          : applied
+          ? "; it is no longer tracked, and kubectl can delete it"
+          : "; --delete-data deletes it";
+        const reason = `it left the manifests, but ${REASONS[keptFor] ?? "stays"}${advice}`;
+        say(`${applied ? "kept" : "would keep"} ${oneLine(path)}: ${reason}`);
+      } else if (!skipped) {
         changes.push({ path, diff });
         say(diff.replace(/[^\P{C}\n]/gu, "\ufffd"));
       }
     }
-    const applied = options.apply ?? false;
     const objects = changes.length === 1 ? "1 object" : `${changes.length} objects`;
     const outcome = applied ? "changed" : "would change; add --apply to apply the changes";
     print(
       options.output,
-      { cluster, applied, changes },
+      { cluster, applied, changes, ...kept.length > 0 && { kept } },
       () => changes.length ? `${objects} ${outcome}\n` : "all bootstrap manifests are up to date\n",
     );
   });

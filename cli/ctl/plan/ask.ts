@@ -16,6 +16,8 @@ import type { ResourceType } from "../../../cosi/resource.ts";
 import { type Content, draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import {
@@ -28,9 +30,22 @@ import {
 import { applyChange, canForce, planChanges, refusalOf } from "./change_set.ts";
 import { formatEffects } from "./print.ts";
 
+/** Identifies each reboot and deletion of data in a plan. */
+export function listDisruptions({ preview }: ChangePlan): string[] {
+  const { actions = [], risks = [] } = preview ?? {};
+  return [
+    ...actions.filter(({ weight }) => weight >= Weight.REBOOTS)
+      .map(({ text, machines }) => `${text} ${machines}`),
+    // With another verdict, the risk has a question of its own.
+    ...risks.filter(({ code, verdict, isExisting }) =>
+      code === RiskReason.ManifestDataLoss.code && verdict === RiskVerdict.WARNING && !isExisting
+    ).map(({ id }) => id),
+  ];
+}
+
 /** Whether a plan reboots a machine or deletes data. */
-export function isDisruptive({ preview }: ChangePlan): boolean {
-  return preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS) === true;
+export function isDisruptive(plan: ChangePlan): boolean {
+  return listDisruptions(plan).length > 0;
 }
 
 /** Whether a person can be asked, and the server wants that of every command. */

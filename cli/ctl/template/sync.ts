@@ -14,7 +14,7 @@ import { isOfSecret } from "../../../templates/secret_changes.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { waitFor } from "../live_view.ts";
-import { asksAlways } from "../plan/ask.ts";
+import { asksAlways, listDisruptions } from "../plan/ask.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
@@ -60,8 +60,8 @@ function checkAccepted(plan: ChangePlan, { force }: TemplateSyncOptions): void {
 }
 
 /**
- * Shows the effects, and requires consent to a data loss that is not among the `approved` ones. A
- * reboot needs consent only on a terminal.
+ * Shows the effects, and requires consent to a data loss that is not among the `approved` ones. Any
+ * other disruption needs consent only on a terminal.
  */
 async function review(
   { channel }: SyncRequest,
@@ -70,17 +70,13 @@ async function review(
   options: TemplateSyncOptions,
 ): Promise<void> {
   const effects = formatEffects(plan);
-  const actionsOf = (wanted: Weight) =>
-    (plan.preview?.actions ?? []).filter(({ weight }) => weight === wanted)
-      .map(({ text, machines }) => `${text} ${machines}`);
-  const wipes = [
-    ...actionsOf(Weight.DATA_LOSS),
-    ...sets.flatMap(({ wipes }) => wipes.map(({ machine }) => machine)),
-  ];
-  const reboots = actionsOf(Weight.REBOOTS);
+  const losses = (plan.preview?.actions ?? []).filter(({ weight }) => weight === Weight.DATA_LOSS)
+    .map(({ text, machines }) => `${text} ${machines}`);
+  const wipes = [...losses, ...sets.flatMap(({ wipes }) => wipes.map(({ machine }) => machine))];
+  const others = listDisruptions(plan).filter((each) => !losses.includes(each));
   const isNew = (each: string) => !approved.has(each);
   const losesData = !options.yes && !options.allowWipe && wipes.some(isNew);
-  const asks = losesData || reboots.some(isNew) && await asksAlways(channel, options);
+  const asks = losesData || others.some(isNew) && await asksAlways(channel, options);
   if (effects !== "") showBeforeQuestion(effects, { yes: !asks });
   if (!asks) return;
   if (!willAsk(options)) {
@@ -92,10 +88,10 @@ async function review(
   confirm(
     losesData
       ? { question: "The sync destroys the data listed above.", name: "wipe" }
-      : { question: "Sync, and reboot the machines listed above?" },
+      : { question: "Sync, with the effects listed above?" },
     options,
   );
-  for (const each of [...wipes, ...reboots]) approved.add(each);
+  for (const each of [...wipes, ...others]) approved.add(each);
 }
 
 async function write(

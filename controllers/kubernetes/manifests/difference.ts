@@ -9,7 +9,7 @@ import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lang/yaml/writ
 import { diffTexts } from "../../../talos/config/diff.ts";
 
 /** `apps/v1.Deployment/kube-system/coredns`, as Omni API clients print it. */
-export function pathOf({ ref }: ObjectOutcome): string {
+export function pathOf({ ref }: Pick<ObjectOutcome, "ref">): string {
   const api = [ref.group, ref.version].filter((part) => part).join("/");
   return `${api && `${api}.`}${formatObjectName(ref)}`;
 }

@@ -23,7 +23,10 @@ import {
 } from "../../../lang/secret_references.ts";
 import { isHook } from "../../../lang/yaml/helm_hooks.ts";
 import {
+  formatObjectName,
+  hasKeepPolicy,
   isPrerequisite,
+  KEPT_FOR,
   type Manifest,
   objectKey,
   parseManifests,
@@ -58,6 +61,8 @@ export interface GroupPorts {
 export interface GroupPass {
   readonly target: KubernetesTarget;
   readonly previous: Item[];
+  /** The objects that earlier syncs have kept. */
+  readonly kept?: readonly string[];
   /** Whether an earlier sync has applied all of the current content. */
   readonly wasApplied?: boolean;
   /** All groups of the cluster. */
@@ -68,6 +73,7 @@ export interface GroupPass {
 
 /** The size limit of all diffs and errors in one status, in characters. */
 const MAX_SHOWN = 256 * 1024;
+const MAX_KEPT = 50;
 const NO_DIFF = "(not shown, because the group uses secrets)";
 
 /** The name of one of the group's ConfigMaps. An ID may contain characters that names must not. */
@@ -112,12 +118,13 @@ export async function syncManifestGroup(
   pass: GroupPass,
   ports: GroupPorts,
   signal: AbortSignal,
-): Promise<{ objects: Item[]; error: string }> {
+): Promise<{ objects: Item[]; kept: string[]; error: string }> {
   const { id, phase } = group.metadata;
   const onlyCreates = group.spec.mode === Mode.ONE_TIME;
   const onlyShows = isDryRun(group) && phase === "running";
   const previous = new Map(pass.previous.map((item) => [objectKey(item), item]));
   const items = new Map<string, Item>();
+  let kept = [...pass.kept ?? []];
   const others = pass.groups.filter(({ metadata }) => metadata.id !== id);
   let elsewhere: Set<string> | undefined;
   let room = MAX_SHOWN;
@@ -147,7 +154,8 @@ export async function syncManifestGroup(
       leftovers: onlyCreates || isDryRun(group) && !onlyShows ? "release" : "delete",
       isWantedElsewhere: (ref) =>
         (elsewhere ??= keysWantedBy(others, ports.manifestText)).has(objectKey(ref)),
-      deletesData: true,
+      // The risk check has the consent for all but the objects that it expected to stay.
+      mayLoseData: (ref) => !previous.get(objectKey(ref))?.isKept,
       // The risk check knows only the objects in the status. This pass adds the others to it.
       mayDelete: (ref) => (previous.get(objectKey(ref))?.state ?? "pending") !== "pending",
     }, signal);
@@ -156,14 +164,18 @@ export async function syncManifestGroup(
       for (const [key, item] of outcome.holdsSet ? previous : []) {
         if (item.state === "applied" || item.state === "deleting") items.set(key, item);
       }
-      if (outcome.change !== "deleted") {
+      const name = `${formatObjectName(outcome.ref)} `;
+      kept = kept.filter((line) => !line.startsWith(name));
+      if (outcome.keptFor !== undefined) {
+        kept = [...kept, name + KEPT_FOR[outcome.keptFor]].slice(-MAX_KEPT);
+      } else if (outcome.change !== "deleted") {
         items.set(objectKey(outcome.ref), itemOf(outcome, onlyShows, { cut, diffOf }));
       }
     }
-    return { objects: [...items.values()], error: "" };
+    return { objects: [...items.values()], kept, error: "" };
   } catch (error) {
     const objects = [...new Map([...previous, ...items]).values()];
-    return { objects, error: maskValues(formatError(error), values) };
+    return { objects, kept, error: maskValues(formatError(error), values) };
   }
 }
 
@@ -196,5 +208,6 @@ function itemOf(
     state: hook ?? (change === "deleting" ? change : isPending ? "pending" : "applied"),
     diff: onlyShows ? diffOf(outcome) : "",
     error: cut(error),
+    isKept: hasKeepPolicy(outcome.after ?? ("object" in outcome.ref && outcome.ref.object)),
   });
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, doesNotMatch, fail, match } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { ANNOTATION_DRY_RUN, ANNOTATION_SECRETS } from "../../../resources/labels.ts";
@@ -59,4 +61,28 @@ Deno.test("references that aliases multiply beyond the limit stop a group before
     new AbortController().signal,
   );
   match(error, /expand to more than 4 MiB/);
+});
+
+Deno.test("a group has no consent for a claim that its plan called kept, and reports it", async () => {
+  const ref = { group: "", kind: "PersistentVolumeClaim", namespace: "x", name: "db" };
+  const group = fakeResource(KubernetesManifestGroup, "g", { data: "" });
+  const ports: GroupPorts = {
+    manifestText: () => "",
+    manifests: {
+      async *sync(_target, _manifests, { mayLoseData }) {
+        yield mayLoseData?.(ref)
+          ? { ref, change: "deleted" }
+          : { ref, change: "none", keptFor: "data" };
+      },
+    },
+  };
+  const keptAfter = async (isKept: boolean) => {
+    const previous = [create(ItemSchema, { ...ref, state: "applied", isKept })];
+    const pass = { target: {} as KubernetesTarget, previous, groups: [group], secrets: [] };
+    const { objects, kept } = await syncManifestGroup(group, pass, ports, AbortSignal.any([]));
+    deepStrictEqual(objects, []);
+    return kept;
+  };
+  deepStrictEqual(await keptAfter(true), ["PersistentVolumeClaim/x/db holds data"]);
+  deepStrictEqual(await keptAfter(false), []);
 });

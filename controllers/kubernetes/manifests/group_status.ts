@@ -178,7 +178,8 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   const previous = current?.spec.objects ?? [];
   const isWhole = current?.spec.error === "" && previous.every(({ state }) => state === "applied");
   const appliedSha256 = isWhole ? current.spec.sha256 : current?.spec.appliedSha256 ?? "";
-  const action = { target, groups, secrets, previous, wasApplied: appliedSha256 === sha256 };
+  const [kept, wasApplied] = [current?.spec.kept ?? [], appliedSha256 === sha256];
+  const action = { target, groups, secrets, previous, kept, wasApplied };
   return (isDryRun(group) ? undefined : findWriteBlocker(facts)) ??
     { kind: "write", labels, spec: { sha256, appliedSha256 }, action, retryAfterMs: 0 };
 }

@@ -114,10 +114,11 @@ async function preCheck(
   return problems;
 }
 
-function syncOptionsOf({ dryRun, ssa }: KubernetesSyncManifestRequest): SyncOptions {
+function syncOptionsOf({ dryRun, ssa, deleteData }: KubernetesSyncManifestRequest): SyncOptions {
   return {
     ...BOOTSTRAP_DRY_RUN,
     isDryRun: dryRun,
+    mayLoseData: (ref) => deleteData.includes(pathOf({ ref })),
     ...(ssa &&
       {
         isForced: ssa.forceConflicts,
@@ -160,7 +161,7 @@ async function* sync(
   const values = valuesOf(await reader.list(ConfigSecret, { labels: { [LABEL_CLUSTER]: name } }));
   for await (const result of manifests.sync(target, wanted, syncOptionsOf(request), signal)) {
     const outcome = withoutSecretValues(result, values);
-    const { ref, change, error, before, after } = outcome;
+    const { ref, change, error, before, after, keptFor = "" } = outcome;
     if (error !== undefined) errors.push(error);
     // Nothing is deleted after a failure, so do not send deletions, which the client would print as
     // done.
@@ -169,9 +170,10 @@ async function* sync(
     yield {
       responseType: ResponseType.MANIFEST,
       path: pathOf(outcome),
-      object: new TextEncoder().encode(JSON.stringify(after ?? before)),
+      object: new TextEncoder().encode(JSON.stringify(after ?? before ?? {})),
       diff: differenceOf(outcome),
       skipped: change === "none",
+      keptFor,
     };
   }
   if (errors.length > 0) throw new CodedError("failedPrecondition", errors.slice(0, 5).join("; "));

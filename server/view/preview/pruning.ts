@@ -35,6 +35,12 @@ export async function predictPruning(
       listResources(after, KubernetesManifestGroup, { [LABEL_CLUSTER]: cluster }),
       textOf,
     );
+    if (pruning.kept.length > 0) {
+      const text = `Keeps in Kubernetes, for helm.sh/resource-policy: ${
+        listObjects(pruning.kept)
+      }.`;
+      effects.push({ ref, text });
+    }
     if (pruning.objects.length === 0) continue;
     effects.push({ ref, text: `Deletes from Kubernetes: ${listObjects(pruning.objects)}.` });
     risks.push(...pruning.risks.map((risk) => ({ risk, machines: [], cluster, change: index })));
