@@ -28,6 +28,7 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/ku
 import type { Member } from "./members.ts";
 import { byVersion, MAX_LAG, minorOf } from "./order.ts";
 import { REMOVALS } from "./removals.ts";
+import { REMOVED_FEATURE_GATES } from "./removed_feature_gates.ts";
 import { desiredVersion } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { componentsOf } from "./desired_versions.ts";
 
@@ -137,7 +138,7 @@ function removedFrom(
   const among = (names: string | undefined, used: readonly string[], what: string) =>
     wordsOf(names).filter((name) => used.includes(name)).map((name) => what + name);
   return [
-    ...among(removed?.featureGates, featureGates, "feature gate "),
+    ...among(REMOVED_FEATURE_GATES[minor], featureGates, "feature gate "),
     ...among(removed?.flags?.[component], [...flags.keys()], "flag --"),
     ...among(
       removed?.admissionPlugins,

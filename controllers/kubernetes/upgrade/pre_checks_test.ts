@@ -22,6 +22,12 @@ const CASES = [
     "1.12.0",
     /no feature gate Size/,
   ],
+  [
+    `${IMAGE}, extraArgs: {feature-gates: UserNamespacesPodSecurityStandards=true}`,
+    "1.12.0",
+    /no feature gate UserNamespacesPodSecurityStandards/,
+  ],
+  [`${IMAGE}, extraArgs: {feature-gates: UserNamespacesHostNetworkSupport=true}`, "1.12.0", /^$/],
 ] as const;
 
 Deno.test("checkMachine() names what the next minor would break", () => {

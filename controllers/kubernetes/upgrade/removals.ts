@@ -1,16 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * The feature gates, flags, admission plugins and APIs that each Kubernetes minor version removes.
- *
- * @module
- */
+/** The flags, admission plugins and APIs that each Kubernetes minor version removes. @module */
 
 import type { Component } from "../../../talos/config/kubernetes_components.ts";
 
 /** The names that one version removes. Each field is a space-separated list. */
 interface Removals {
-  readonly featureGates: string;
   readonly flags?: Partial<Record<Component, string>>;
   readonly admissionPlugins?: string;
   /** Paths under `/apis`. */
@@ -20,15 +15,9 @@ interface Removals {
 /** The removals by Kubernetes minor version. */
 export const REMOVALS: Readonly<Record<number, Removals>> = {
   30: {
-    featureGates: `ExpandedDNSConfig ExperimentalHostUserNamespaceDefaultingGate
-      IPTablesOwnershipCleanup KubeletPodResources KubeletPodResourcesGetAllocatable
-      MinimizeIPTablesRestore ProxyTerminatingEndpoints RemoveSelfLink`,
     admissionPlugins: "SecurityContextDeny",
   },
   31: {
-    featureGates: `APIPriorityAndFairness CSINodeExpandSecret ConsistentHTTPGetHandlers
-      DefaultHostNetworkHostPortsInPodTemplates ServiceNodePortStaticSubrange
-      SkipReadOnlyValidationGCE`,
     flags: {
       kubelet: "keep-terminated-pod-volumes iptables-masquerade-bit iptables-drop-bit",
       "kube-controller-manager": `volume-host-cidr-denylist volume-host-allow-local-loopback
@@ -36,34 +25,18 @@ export const REMOVALS: Readonly<Record<number, Removals>> = {
     },
   },
   32: {
-    featureGates: `AllowServiceLBStatusOnNonLB CloudDualStackNodeIPs DRAControlPlaneController
-      HPAContainerMetrics KMSv2 KMSv2KDF LegacyServiceAccountTokenCleanUp
-      MinDomainsInPodTopologySpread NewVolumeManagerReconstruction NodeOutOfServiceVolumeDetach
-      ServerSideApply ServerSideFieldValidation StableLoadBalancerNodeSet ValidatingAdmissionPolicy
-      ZeroLimitedNominalConcurrencyShares`,
     resources: "resource.k8s.io/v1alpha3/podschedulingcontexts",
   },
   33: {
-    featureGates: `AppArmor AppArmorFields CPUManager DisableCloudProviders
-      DisableKubeletCloudCredentialProviders JobPodFailurePolicy KubeProxyDrainingTerminatingNodes
-      PDBUnhealthyPodEvictionPolicy PersistentVolumeLastPhaseTransitionTime VolumeCapacityPriority`,
     flags: { "kube-apiserver": "cloud-config" },
   },
   34: {
-    featureGates: "DevicePluginCDIDevices LegacySidecarContainers PodDisruptionConditions",
     flags: { kubelet: "cloud-config" },
   },
   35: {
-    featureGates: "SizeMemoryBackedVolumes UserNamespacesHostNetworkSupport",
     flags: { kubelet: "pod-infra-container-image" },
   },
-  36: {
-    featureGates: `CSIMigrationPortworx HonorPVReclaimPolicy InTreePluginPortworxUnregister
-      WatchFromStorageWithoutResourceVersion`,
-  },
   37: {
-    featureGates: `AnyVolumeDataSource DeclarativeValidationTakeover GangScheduling
-      PreventStaticPodAPIReferences WorkloadAwarePreemption`,
     flags: {
       kubelet: `application-metrics-count-limit boot-id-file container-hints containerd
         containerd-namespace enable-load-reader event-storage-age-limit event-storage-event-limit
