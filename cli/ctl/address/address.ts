@@ -15,6 +15,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { applyChange, applyChanges, planChanges, refusalOf } from "../plan/change_set.ts";
 import type { ReviewOptions } from "../plan/review.ts";
+import { checkDryRun } from "../plan/risks.ts";
 
 const UPDATE_IMAGES = 'run "batuta ctl address update-images CLUSTER"';
 
@@ -87,9 +88,11 @@ export async function runUpdateImages(word: string, options: ReviewOptions): Pro
     const { metadata, spec } = stored;
     const annotations = { ...metadata.annotations, [SETTINGS.imageJoinUrl.key]: machineApiUrl };
     const changes = [applyChange(draftOf(Cluster, metadata, { spec, annotations }))];
-    const refusal = refusalOf(await planChanges(channel, changes));
+    const plan = await planChanges(channel, changes);
+    const refusal = refusalOf(plan);
     if (refusal !== undefined) throw refusal;
     console.log(`These machines are drained, upgraded and rebooted: ${names("image", "kms")}`);
+    if (options.dryRun) checkDryRun(plan, options);
     if (options.dryRun) return console.log("Dry run: nothing was changed");
     confirm({ question: `Update the images of cluster ${id}?` }, options);
     await applyChanges(channel, changes, options);

@@ -26,7 +26,7 @@ import {
   refusalOf,
 } from "./change_set.ts";
 import { formatEffects } from "./print.ts";
-import type { RiskOptions } from "./risks.ts";
+import { checkDryRun, type RiskOptions } from "./risks.ts";
 
 /** The options `--dry-run`, `--yes` and `--accept-risk`. */
 export interface ReviewOptions extends ConnectOptions, RiskOptions {
@@ -74,6 +74,7 @@ export async function reviewAndApply(
   if (effects !== "" && asks) showBeforeQuestion(effects, options);
   else if (effects !== "") writeOutput(`${effects}\n`, () => {});
   if (options.dryRun) {
+    checkDryRun(plan, options);
     console.log("Dry run: nothing was changed");
     return false;
   }

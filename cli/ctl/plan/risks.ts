@@ -6,7 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
-import { clusterOfRisk } from "../../../resources/risk/risk.ts";
+import { clusterOfRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 
@@ -41,10 +41,26 @@ export function confirmRisks(risks: readonly Risk[], options: RiskOptions): void
   if (willAsk(options)) {
     return confirm({ question: "The change has these risks.", effects, name: "accept" }, options);
   }
+  throw refusalFor(risks, "Cannot apply the changes without an acknowledgement");
+}
+
+/**
+ * Ends a dry run as the real command would end in a script.
+ *
+ * @throws CodedError if the plan has a risk that `--accept-risk` does not name.
+ */
+export function checkDryRun({ preview }: ChangePlan, { acceptRisk = [] }: RiskOptions): void {
+  const accepted = parseRiskIds(acceptRisk);
+  const risks = unacknowledgedOf(preview).filter(({ id }) => !accepted.includes(id));
+  if (risks.length === 0) return;
+  throw refusalFor(risks, "Dry run: the changes would be refused without an acknowledgement");
+}
+
+function refusalFor(risks: readonly Risk[], heading: string): CodedError {
   const flag = sh`--accept-risk ${risks.map(({ id }) => id).join(",")}`;
-  throw new CodedError(
+  return new CodedError(
     "failedPrecondition",
-    `Cannot apply the changes without an acknowledgement:\n${effects.join("\n")}\n` +
+    `${heading}:\n${risks.map(lineOf).join("\n")}\n` +
       `nothing was changed; to go ahead anyway, pass ${flag}`,
   );
 }

@@ -21,10 +21,11 @@ import {
 } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
-import { type RiskOptions, warnOfRisks } from "../plan/risks.ts";
+import { checkDryRun, type RiskOptions, warnOfRisks } from "../plan/risks.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
 import { applyEach, dryRunEach } from "./apply_each.ts";
 import type { Format } from "../output/formats.ts";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 
 interface ApplyOptions extends FileOptions, RiskOptions {
   readonly dryRun?: boolean;
@@ -108,12 +109,14 @@ async function planFiles(
   const plan = await planChanges(channel, [...changes, ...acknowledgementsOf({ acceptRisk })]);
   if (output === undefined) {
     // Scripts read one line per resource from standard output.
-    printOutcomes(plan.resources, " (dry run)");
+    const isRefused = !force && unacknowledgedOf(plan.preview).length > 0;
+    printOutcomes(plan.resources, isRefused ? " (dry run; needs --accept-risk)" : " (dry run)");
     const effects = formatEffects(plan);
     if (effects !== "") console.error(`\n${effects}`);
   } else printPlan(plan, output);
   const refusal = refusalOf(plan);
-  if (refusal === undefined) return;
+  // With --force, the server stores a risky change, and the machines wait.
+  if (refusal === undefined) return force ? undefined : checkDryRun(plan, { acceptRisk });
   if (!force || !canForce(plan)) throw withForceHint(refusal, plan);
   for (const { text } of plan.preview?.problems ?? []) console.error(`batuta: forced: ${text}`);
 }

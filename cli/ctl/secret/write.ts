@@ -20,7 +20,7 @@ import { isDisruptive } from "../plan/ask.ts";
 import { applyChanges, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import type { ReviewOptions } from "../plan/review.ts";
-import { confirmRisks, parseRiskIds } from "../plan/risks.ts";
+import { checkDryRun, confirmRisks, parseRiskIds } from "../plan/risks.ts";
 
 /** The options of a command that changes a secret's value. */
 export interface SecretWriteOptions extends ReviewOptions {
@@ -47,6 +47,7 @@ export async function setSecret(
     if (options.dryRun) printPlan(plan);
     const refusal = options.force ? undefined : refusalOf(plan);
     if (refusal !== undefined) throw refusal;
+    if (options.dryRun) checkDryRun(plan, options);
     if (options.dryRun) return writeOutput("Dry run: nothing was changed\n");
     const yes = options.yes || !isDisruptive(plan);
     const effects = formatEffects(plan);

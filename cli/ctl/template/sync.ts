@@ -15,7 +15,7 @@ import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { waitFor } from "../live_view.ts";
 import { asksAlways, listDisruptions } from "../plan/ask.ts";
-import type { RiskOptions } from "../plan/risks.ts";
+import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
@@ -165,7 +165,14 @@ export async function syncTemplates(
   if (options.dryRun) {
     const { plan } = await planTemplates(request, options);
     printPlan(plan, options.output);
-    return checkAccepted(plan, options);
+    checkAccepted(plan, options);
+    const losesData = plan.preview?.actions.some(({ weight }) => weight === Weight.DATA_LOSS);
+    if (losesData && !options.yes && !options.allowWipe) {
+      console.error(
+        "batuta: warning: without a terminal, the sync is refused without --allow-wipe",
+      );
+    }
+    return checkDryRun(plan, options);
   }
   const untilMs = Date.now() + timeoutMs;
   const sets = await syncInRounds(request, options, timeoutMs);
