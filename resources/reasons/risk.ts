@@ -45,6 +45,14 @@ export const RiskReason = defineReasons({
     "The subnets of the configuration leave the kubelet or etcd without an address.",
     "Correct the subnet in the config patch.",
   ),
+  EndpointUnreachable: risk(
+    "Nothing shows that the new control plane endpoint leads to the cluster's API.",
+    "Correct the URL. If only the nodes can reach it, acknowledge the risk.",
+  ),
+  VirtualIpWithoutLink: risk(
+    "A VIP is configured on a network link that the machine does not have.",
+    "Correct the link's name in the config patch.",
+  ),
   TaintEvictsPods: risk(
     "A new NoExecute taint removes the pods that do not tolerate it.",
     "Add tolerations or capacity on other nodes, and acknowledge the risk.",

@@ -47,6 +47,7 @@ import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
 import { riskOfValue } from "./values.ts";
+import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
 import { findVolumeRisks, isSameVolume } from "./volumes.ts";
 
@@ -60,6 +61,7 @@ const SOURCES = {
     TalosSecurityState,
   ),
   node: NODE_SOURCES,
+  links: LINK_SOURCES,
   volumes: one(MachineVolumeStatus),
   acceptance: ACCEPTANCE,
 };
@@ -177,7 +179,8 @@ export async function readConfigRisks(
   });
   const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
   const manifests = await reader.find(KubernetesUpgradeManifestStatus, cluster);
-  return findConfigRisks({
+  const running = status?.spec.redactedCurrentMachineConfig ?? "";
+  const risks = findConfigRisks({
     ...purpose,
     wanted,
     applied,
@@ -192,6 +195,7 @@ export async function readConfigRisks(
     takenName: await findTakenName(machine, wanted.naming, reader),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
+  return [...risks, ...await readVirtualIpRisks(machine, wanted, running, reader)];
 }
 
 /** Whether a configuration that a running machine does not have yet would stop its pods. */
@@ -251,6 +255,7 @@ const OF_MEMBERS = {
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
   others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,
+  links: LINK_SOURCES,
 };
 
 /** For a Cluster: the risks of the configurations that its machines have not received yet. */

@@ -17,7 +17,7 @@ import {
 } from "./context.ts";
 
 /** The changes that edit a pattern or a pool of an existing cluster or machine set. */
-export function changedVariableSources(context: PreviewContext) {
+function changedVariableSources(context: PreviewContext) {
   return changesToTypes(context, Cluster, MachineSet).flatMap(({ ref, index }) => {
     const [before, after] = metadataBeforeAndAfter(context, ref);
     if (!after || isDeepStrictEqual(variableSourcesOf(before), variableSourcesOf(after))) return [];

@@ -12,12 +12,20 @@ import { clusterConfigVersionController } from "../../../controllers/cluster/clu
 import { planAssignment } from "../../../controllers/config/generate/assignment_plan.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
-import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
+import {
+  CONFIG_INPUTS,
+  hashUserInputs,
+} from "../../../controllers/config/generate/config_inputs.ts";
+import {
+  imageOfMachine,
+  type InstallImageSource,
+} from "../../../controllers/config/install/install_image.ts";
 import { machineInstallDiskStatusController } from "../../../controllers/config/install/machine_install_disk_status.ts";
 import type { Controller } from "../../../cosi/controller.ts";
-import { readInputs } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { mappedOf, readInputs } from "../../../cosi/inputs.ts";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -25,6 +33,7 @@ import { MachineAssignment } from "../../../resources/config/machine_assignment.
 import type { ManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { derive, readerOf } from "./context.ts";
+import { digestOf } from "./input_digest.ts";
 
 /** The inputs of machine config generation that do not come from the state. */
 export interface ConfigSources {
@@ -40,6 +49,10 @@ export type Generated = { readonly data: Uint8Array } | { readonly error: string
 
 /** Each step writes its output for one machine into the overlay. */
 export interface Configs extends Pick<ConfigSources, "patchText"> {
+  /** The types that any step reads. */
+  readonly sourceTypes: readonly ResourceType[];
+  /** Equal for two machines, or for one machine in two states, that get the same configuration. */
+  hashInputs(state: StateView, id: string): Promise<string>;
   /** Writes the output for a cluster. */
   pinSources(state: Overlay, cluster: string): Promise<unknown>;
   collectPatches(state: Overlay, id: string): Promise<unknown>;
@@ -49,11 +62,24 @@ export interface Configs extends Pick<ConfigSources, "patchText"> {
 
 /** Creates the steps. */
 export function createConfigs({ installImages, patchText }: ConfigSources): Configs {
-  const collect = stepOf(clusterMachineConfigPatchesController({ textOf: patchText }));
-  const generate = stepOf(clusterMachineConfigController(installImages));
+  const controllers = {
+    pin: clusterConfigVersionController(),
+    patches: clusterMachineConfigPatchesController({ textOf: patchText }),
+    disk: machineInstallDiskStatusController(),
+    config: clusterMachineConfigController(installImages),
+  };
+  const [collect, generate] = [stepOf(controllers.patches), stepOf(controllers.config)];
   return {
     patchText,
-    pinSources: stepOf(clusterConfigVersionController()),
+    sourceTypes: [
+      ...new Set(
+        Object.values(controllers).flatMap((each) =>
+          each.shape === "transform" ? mappedOf(each.inputs).map(({ type }) => type) : []
+        ),
+      ),
+    ],
+    hashInputs: (state, id) => hashInputs(state, id, installImages),
+    pinSources: stepOf(controllers.pin),
     async collectPatches(state, id) {
       await collect(state, id);
       if (!peekResource(state, ClusterMachineConfigPatch, id)?.spec.missingVariables.length) return;
@@ -61,7 +87,7 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
       if (spec !== undefined) derive(state, MachineAssignment, id, { spec });
       await collect(state, id);
     },
-    chooseDisk: stepOf(machineInstallDiskStatusController()),
+    chooseDisk: stepOf(controllers.disk),
     async generate(state, id) {
       const waiting = await generate(state, id);
       const spec = peekResource(state, ClusterMachineConfig, id)?.spec;
@@ -69,6 +95,25 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
       return spec.generationError === "" ? { data: spec.data } : { error: spec.generationError };
     },
   };
+}
+
+/**
+ * Most edits of a Cluster reach no configuration, and each machine has another status. So these
+ * inputs count only with the parts that the generator reads.
+ */
+async function hashInputs(
+  state: StateView,
+  id: string,
+  source: InstallImageSource,
+): Promise<string> {
+  const machine = peekResource(state, ClusterMachine, id);
+  if (machine === undefined) return "";
+  const facts = await readInputs(CONFIG_INPUTS, machine, readerOf(state));
+  const { cluster: _, settings, status, ...rest } = facts;
+  const image = facts.version && imageOfMachine(facts.genOptions, facts.version, source, settings);
+  const { clusterMachineConfigSha256, applyingSha256, gate } = status?.spec ?? {};
+  const progress = [clusterMachineConfigSha256, applyingSha256, gate];
+  return digestOf([machine, rest, hashUserInputs(facts), image, progress]);
 }
 
 /** Wraps a transform controller as a step, which returns why it wrote nothing, or "" otherwise. */

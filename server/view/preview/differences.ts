@@ -6,37 +6,19 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { isSameBytes } from "../../../base/bytes.ts";
 import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { isApplied, readConfigRisks } from "../../../controllers/risk/config/machine_facts.ts";
-import { MACHINE_SETTINGS } from "../../../controllers/upgrade/machine_settings.ts";
-import { refOf, type ResourceType } from "../../../cosi/resource.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_TALOS_VERSION,
-} from "../../../resources/labels.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { LABEL_TALOS_VERSION } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
-import { ClusterSite, siteRevisionOf } from "../../../resources/site/site.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 import { changedSettings, type SettingChange } from "../../../talos/config/effects/settings.ts";
 import {
@@ -44,16 +26,16 @@ import {
   listUntestedWarnings,
 } from "../../../talos/config/effects/warnings.ts";
 import { createOverlay } from "../../api/overlay.ts";
-import { changedVariableSources } from "./assignments.ts";
 import type { Configs } from "./configs.ts";
 import {
-  changesToTypes,
   clustersOf,
+  derive,
   type Member,
   type PreviewContext,
   readerOf,
   stayingIn,
 } from "./context.ts";
+import { digestOf } from "./input_digest.ts";
 import { listLeftByTalos } from "./left_by_talos.ts";
 import type { PredictedRisk } from "./risks.ts";
 
@@ -73,99 +55,95 @@ export interface Difference {
 
 /** The result for one machine. Warnings parse both configurations, so they are found once per group. */
 interface Comparison extends Pick<Difference, "diff" | "error"> {
-  /** The generated configuration. */
-  readonly data?: Uint8Array;
   readonly analyze?: () => Pick<Difference, "warnings" | "settings">;
 }
 
-const CONFIG_SOURCES = [ConfigPatch, ConfigSecret, Cluster, ClusterSite, MachineInstallDiskConfig];
-
-/** Sets and nodes change with every scaling, but only two of their settings reach a configuration. */
-function sourceTypesOf(context: PreviewContext): ResourceType[] {
-  const setsAny = changesToTypes(context, MachineSet, MachineSetNode).some(({ ref }) =>
-    [SETTINGS.installerImage, SETTINGS.secretDocuments].some(({ key }) =>
-      context.before.peek(ref)?.metadata.annotations[key] !==
-        context.after.peek(ref)?.metadata.annotations[key]
-    )
-  );
-  return setsAny ? [...CONFIG_SOURCES, MachineSet, MachineSetNode] : CONFIG_SOURCES;
+/** The result that the members with the same inputs share. */
+interface Shared {
+  readonly group: Difference | undefined;
+  readonly config: Resource<typeof ClusterMachineConfig> | undefined;
 }
 
 /** No further configuration is generated after this time; each takes some 20 ms. */
 const GENERATING_MS = 3_000;
 const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
 
-/** Generates one configuration for all members that have the same sources. */
+/** Generates one configuration for all members that have the same inputs, into the overlay. */
 export async function findDifferences(
   context: PreviewContext,
   configs: Configs,
 ): Promise<{ differences: Difference[]; unseen: Member[]; risks: PredictedRisk[] }> {
-  const risks: PredictedRisk[] = [];
   const groups = new Map<string, Difference>();
   const unseen: Member[] = [];
   let leftMs = context.generatingMs ?? GENERATING_MS;
-  const clusters = new Map([
-    ...changedVariableSources(context).map(({ cluster, index }) => [cluster, index] as const),
-    ...clustersOf(context, ...sourceTypesOf(context)),
-  ]);
-  for (const [cluster, change] of clusters) {
+  for (const [cluster, change] of clustersOf(context, ...configs.sourceTypes)) {
     await configs.pinSources(context.after, cluster);
-    const bySources = new Map<string, Difference | undefined>();
-    const generated = new Map<string, Uint8Array | undefined>();
-    for (const member of stayingIn(context, cluster)) {
+    const byInputs = new Map<string, Shared>();
+    for (const { metadata: { id } } of stayingIn(context, cluster)) {
       await context.pause();
-      const { id } = member.metadata;
-      if (typeof context.filteredView.look(refOf(ClusterMachineConfigPatch, id)) === "string") {
-        continue;
-      }
-      const sources = await findChangedSources(context, configs, cluster, member);
-      if (sources === undefined) continue;
-      if (!bySources.has(sources)) {
-        if (leftMs <= 0) {
-          unseen.push(member);
-          continue;
-        }
+      const member = peekResource(context.after, ClusterMachine, id);
+      const inputs = await hashChangedInputs(context, configs, id);
+      if (member === undefined || inputs === undefined) continue;
+      let shared = byInputs.get(inputs);
+      if (shared === undefined && leftMs > 0) {
         const startMs = performance.now();
         const found = await compare(context, configs, cluster, id);
         leftMs -= performance.now() - startMs;
-        // Whether a change reboots depends on the version of Talos.
-        const key = JSON.stringify([
-          cluster,
-          talosOf(context, id),
-          found?.error,
-          found?.diff.match(/^[+-].*/gm),
-        ]);
-        generated.set(sources, found?.data);
-        if (found && !groups.has(key)) {
-          const { analyze, data: _, ...difference } = found;
-          const analysis = analyze?.() ?? { warnings: [] };
-          groups.set(key, { ...difference, ...analysis, cluster, change, members: [] });
-        }
-        bySources.set(sources, found && groups.get(key));
+        shared = {
+          group: found && groupOf(groups, found, { cluster, change }, talosOf(context, id)),
+          config: peekResource(context.after, ClusterMachineConfig, id),
+        };
+        // A missing input of this machine says nothing about the others.
+        if (!found?.error?.isWait) byInputs.set(inputs, shared);
+      } else if (shared?.config !== undefined) {
+        const { spec, metadata: { labels } } = shared.config;
+        derive(context.after, ClusterMachineConfig, id, { spec, labels });
       }
-      bySources.get(sources)?.members.push(member);
-      const data = generated.get(sources);
-      const status = peekResource(context.before, ClusterMachineConfigStatus, id);
-      const found = data
-        ? await readConfigRisks(member, data, status, readerOf(context.after))
-        : [];
-      risks.push(...found.map((risk) => ({ risk, cluster, change, machines: [id] })));
-      // A missing input of this machine says nothing about the others with the same sources.
-      if (bySources.get(sources)?.error?.isWait) bySources.delete(sources);
+      (shared === undefined ? unseen : shared.group?.members)?.push(member);
     }
   }
-  return {
-    differences: [...groups.values()].sort((a, b) => b.members.length - a.members.length),
-    unseen,
-    risks,
-  };
+  const differences = [...groups.values()].sort((a, b) => b.members.length - a.members.length);
+  return { differences, unseen, risks: await findRisks(context, differences) };
+}
+
+/** Whether a change reboots depends on the version of Talos, so each version has its own group. */
+function groupOf(
+  groups: Map<string, Difference>,
+  { analyze, ...found }: Comparison,
+  cause: Pick<Difference, "cluster" | "change">,
+  talos: string | undefined,
+): Difference {
+  const key = JSON.stringify([cause.cluster, talos, found.error, found.diff.match(/^[+-].*/gm)]);
+  const group = groups.get(key) ??
+    { ...found, ...analyze?.() ?? { warnings: [] }, ...cause, members: [] };
+  groups.set(key, group);
+  return group;
+}
+
+/** Runs after all configurations are generated, because some risks compare the members. */
+async function findRisks(
+  { before, after, pause }: PreviewContext,
+  differences: readonly Difference[],
+): Promise<PredictedRisk[]> {
+  const risks: PredictedRisk[] = [];
+  for (const { cluster, change, members, error } of differences) {
+    for (const member of error ? [] : members) {
+      await pause();
+      const { id } = member.metadata;
+      const data = peekResource(after, ClusterMachineConfig, id)?.spec.data;
+      const status = peekResource(before, ClusterMachineConfigStatus, id);
+      const found = data ? await readConfigRisks(member, data, status, readerOf(after)) : [];
+      risks.push(...found.map((risk) => ({ risk, cluster, change, machines: [id] })));
+    }
+  }
+  return risks;
 }
 
 function talosOf({ before }: PreviewContext, id: string): string | undefined {
   return before.peek(refOf(MachineStatus, id))?.metadata.labels[LABEL_TALOS_VERSION];
 }
 
-/** The status of a machine that certainly has not received its generated configuration. */
+/** The status of a machine that certainly runs something else than its generated configuration. */
 export function findLagging({ before }: Pick<PreviewContext, "before">, id: string) {
   const status = peekResource(before, ClusterMachineConfigStatus, id);
   const data = peekResource(before, ClusterMachineConfig, id)?.spec.data;
@@ -173,53 +151,19 @@ export function findLagging({ before }: Pick<PreviewContext, "before">, id: stri
   return status.spec.applyingSha256 ? undefined : status;
 }
 
-/** Returns a hash of a member's configuration inputs, or `undefined` if none of them changes. */
-async function findChangedSources(
+/** Hashes all that a member's diff depends on; `undefined` if its inputs stay, or are hidden. */
+async function hashChangedInputs(
   context: PreviewContext,
   configs: Configs,
-  cluster: string,
-  member: Member,
+  id: string,
 ): Promise<string | undefined> {
-  const { id, labels, annotations } = member.metadata;
-  await configs.collectPatches(context.after, id);
-  await configs.chooseDisk(context.after, id);
-  const [before, after] = await Promise.all([context.before, context.after].map(async (state) => {
-    const { installerImage, secretDocuments } = await MACHINE_SETTINGS.read(
-      member,
-      readerOf(state),
-    );
-    const patches = peekResource(state, ClusterMachineConfigPatch, id);
-    const secrets = listResources(state, ConfigSecret, { [LABEL_CLUSTER]: cluster });
-    return JSON.stringify([
-      patches?.spec.patches,
-      patches && [...selectSecrets(patches.metadata, secrets).found],
-      peekResource(state, MachineInstallDiskStatus, id)?.spec.disk,
-      peekResource(state, Cluster, cluster)?.spec.features,
-      [
-        installerImage,
-        secretDocuments,
-        hasPodAdmin(peekResource(state, Cluster, cluster)?.metadata),
-      ],
-      peekResource(state, ClusterConfigVersion, cluster)?.spec.version,
-      sourcesOf(peekResource(state, ClusterConfigVersion, cluster)),
-      siteRevisionOf(
-        peekResource(state, ClusterSite, cluster),
-        peekResource(state, ClusterConfigVersion, cluster),
-      ),
-    ]);
-  }));
-  if (before === after) return undefined;
-  const image = context.before.peek(refOf(MachineConfigGenOption, id))?.protoSpec.toBase64();
-  const hasConfig = context.before.peek(refOf(ClusterMachineConfig, id)) !== undefined;
-  const rest = [
-    LABEL_CONTROL_PLANE_ROLE in labels,
-    annotations,
-    talosOf(context, id),
-    image,
-    hasConfig,
-    findLagging(context, id)?.spec.redactedCurrentMachineConfig,
-  ];
-  return createHash("sha256").update(`${before}${after}${JSON.stringify(rest)}`).digest("base64");
+  const { before, after, filteredView } = context;
+  if (typeof filteredView.look(refOf(ClusterMachineConfigPatch, id)) === "string") return;
+  await configs.collectPatches(after, id);
+  await configs.chooseDisk(after, id);
+  const [old, wanted] = [await configs.hashInputs(before, id), await configs.hashInputs(after, id)];
+  const running = findLagging(context, id)?.spec.redactedCurrentMachineConfig;
+  return old === wanted ? undefined : digestOf([old, wanted, talosOf(context, id), running]);
 }
 
 async function compare(
@@ -252,5 +196,5 @@ async function compare(
     const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
     return { warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
   };
-  return { diff: diffTexts(before, after) || ONLY_SECRETS, data: made.data, analyze };
+  return { diff: diffTexts(before, after) || ONLY_SECRETS, analyze };
 }

@@ -110,7 +110,8 @@ export async function dryRun(
   } catch (error) {
     if (codeOf(error) === undefined) throw error;
     const words = redactParameters(formatError(error));
-    return codeOf(error) === "invalidArgument"
+    // Up to Talos 1.12, a configuration that cannot be parsed has no error code.
+    return codeOf(error) === "invalidArgument" || codeOf(error) === "unknown"
       ? { ...unasked, details: `${name} refuses the configuration: ${words}`, isRefusal: true }
       : { ...unasked, details: `The dry run on ${name} failed: ${words}` };
   }

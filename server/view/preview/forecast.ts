@@ -29,12 +29,15 @@ import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictDisruptions } from "./disruptions.ts";
+import { predictEndpointRisks } from "./endpoint.ts";
+import { predictUpgradeChecks } from "./upgrade_checks.ts";
 
 type Answered = Difference & DryRunResult;
 
 /** The risk checks of everything but machine configurations. */
 const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [
   predictUpgradeRisks,
+  predictEndpointRisks,
 ];
 
 const MAX_LISTED = 100;
@@ -75,6 +78,7 @@ export async function forecast(
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
     ...differences.flatMap((each) => warningsOf(context, each)),
+    ...await predictUpgradeChecks(context),
   ];
   all.push(...predictUntested(context, all), ...await predictDisruptions(context, all));
   const predicted = [

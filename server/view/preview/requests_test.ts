@@ -24,9 +24,10 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { MachineRequestSet } from "../../../resources/provider/machine_request_set.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { createOverlay } from "../../api/overlay.ts";
-import type { Configs } from "./configs.ts";
+import { createConfigs } from "./configs.ts";
 import { forecast } from "./forecast.ts";
 import { derive } from "./context.ts";
+import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
 
 async function wordsOf<T extends ResourceType>(
   type: T,
@@ -52,7 +53,7 @@ async function wordsOf<T extends ResourceType>(
   };
   const { actions } = await forecast(
     context,
-    { patchText: ({ spec }) => spec.data } as Configs,
+    createConfigs({ installImages: {} as InstallImageSource, patchText: ({ spec }) => spec.data }),
     {} as TalosApi,
   );
   return actions.map(({ weight, text }) => `${Weight[weight]} ${text}`).join("\n");
