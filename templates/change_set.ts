@@ -12,6 +12,7 @@ import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../resources/labels.ts";
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import {
   type Existing,
   keyOf,
@@ -22,7 +23,7 @@ import {
   typeOf,
 } from "./existing.ts";
 import { type Fault, faultError } from "./faults.ts";
-import { hasGeneratedId, targetOf } from "./ids.ts";
+import { extensionsIdOf, hasGeneratedId, targetOf } from "./ids.ts";
 import type { RenderedTemplate } from "./load.ts";
 import { mergeMetadata, pick, updateOf } from "./merge.ts";
 import {
@@ -224,6 +225,22 @@ class Comparison {
     }
   }
 
+  /**
+   * Whether this sync writes a list that has all extensions of a hand-made list of its scope, as
+   * after an export. Lists add up, so the hand-made one would undo a later removal from the template.
+   */
+  #takesOver({ metadata, protoSpec }: StoredResource): boolean {
+    const { type, schema } = ExtensionsConfiguration;
+    if (metadata.type !== type) return false;
+    const key = keyOf({ type, id: extensionsIdOf(metadata.labels) });
+    const written = this.changes.find(({ verb, resource }) =>
+      verb !== "delete" && keyOf(resource.metadata) === key
+    );
+    if (written === undefined) return false;
+    const wanted = fromBinary(schema, written.resource.protoSpec).extensions;
+    return fromBinary(schema, protoSpec).extensions.every((name) => wanted.includes(name));
+  }
+
   /** Deletes, releases or keeps a resource that is not a set or a node. */
   removeUnwanted(stored: StoredResource, { prune }: SyncOptions): void {
     const { metadata } = stored;
@@ -241,7 +258,9 @@ class Comparison {
       else this.changes.push(...release);
       return;
     }
-    if (!prune && isHandMade(metadata, this.record)) return void this.kept.push(metadata);
+    if (!prune && isHandMade(metadata, this.record) && !this.#takesOver(stored)) {
+      return void this.kept.push(metadata);
+    }
     // A machine keeps its configuration until it has left, or it might reboot before its wipe.
     const target = this.#leaving.get(targetOf(metadata.labels));
     if (target === undefined || targetOf(metadata.labels) === this.#cluster) {

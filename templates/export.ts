@@ -40,7 +40,6 @@ import { installDiskOf } from "../talos/config/patch/forbidden.ts";
 import { type Existing, keyOf, ofType, typeOf } from "./existing.ts";
 import {
   DEFAULT_WORKERS_NAME,
-  extensionsIdOf,
   FIRST_CLUSTER_WEIGHT,
   hasGeneratedId,
   INSTALL_DISK_NAME,
@@ -159,8 +158,8 @@ class Exporter {
   }
 
   #sharedOf(scope: Pairs): SharedFields {
-    const id = extensionsIdOf(scope);
-    const [extensions] = this.take(ExtensionsConfiguration, scope, (e) => e.metadata.id === id);
+    // The lists of one scope add up, whatever their IDs.
+    const lists = this.take(ExtensionsConfiguration, scope).map(({ spec }) => spec.extensions);
     const patches = this.take(
       ConfigPatch,
       scope,
@@ -172,7 +171,7 @@ class Exporter {
       if (LABEL_DISABLED in labels) this.disabled.push(id);
     }
     return {
-      systemExtensions: extensions?.spec.extensions,
+      systemExtensions: lists.length < 2 ? lists[0] : [...new Set(lists.flat())],
       patches: patches.map(({ metadata, spec }) => ({
         name: metadata.annotations[NAME_ANNOTATION] || undefined,
         idOverride: metadata.id,
@@ -185,10 +184,17 @@ class Exporter {
   clusterDocument({ metadata, spec }: Resource<typeof Cluster>): ClusterDocument {
     const { features, backupConfiguration: backups } = spec;
     const prefix = unweightedIdOf(this.#scope, "");
+    const nameOf = ({ annotations }: Metadata) => annotations[NAME_ANNOTATION] ?? "";
+    const byName = Map.groupBy(
+      ofType(this.existing, KubernetesManifestGroup),
+      (each) => nameOf(each.metadata),
+    );
     const groups = this.take(
       KubernetesManifestGroup,
       this.#scope,
-      (each) => this.#isOfTemplate(each.metadata),
+      ({ metadata }) =>
+        this.#isOfTemplate(metadata) ||
+        nameOf(metadata) !== "" && byName.get(nameOf(metadata))?.length === 1,
     );
     return {
       kind: "Cluster",
@@ -311,7 +317,12 @@ function hasSettings({ labels, annotations, patches, install, ...rest }: Machine
 }
 
 function reasonOf({ type, labels }: Metadata): string {
-  if (type !== ConfigPatch.type) return "a template would give it another ID";
+  if (type === KubernetesManifestGroup.type) {
+    return `its annotation "${NAME_ANNOTATION}" is absent or not unique`;
+  }
+  if (type !== ConfigPatch.type) {
+    return "it selects no listed machine, set or cluster of the template";
+  }
   return LABEL_DISABLED in labels
     ? "it is disabled"
     : "it is empty, or selects no listed machine, set or cluster of the template";

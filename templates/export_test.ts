@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
 import type { ResourceType } from "../cosi/resource.ts";
 import { type Content, draftOf, newMetadata } from "../cosi/typed.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
@@ -9,6 +9,7 @@ import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
 import * as label from "../resources/labels.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import { readExisting } from "./existing.ts";
 import { exportTemplate } from "./export.ts";
 import { machine, TestState } from "./testing.ts";
@@ -89,4 +90,29 @@ Deno.test("an edit of such an export changes only its own resource", async () =>
   await state.sync(await exported(state));
   const { changes } = await state.plan((await exported(state)).replace("size: 2", "size: 3"));
   deepStrictEqual(changes.map(({ resource }) => resource.metadata.id), ["c-pool"]);
+});
+
+Deno.test("an export has hand-made manifests and extensions, and its sync takes them over", async () => {
+  const state = createCluster();
+  const type = ExtensionsConfiguration;
+  for (const name of ["iscsi-tools", "zfs"]) {
+    const content = { spec: { extensions: [name] }, labels: OF_CLUSTER };
+    state.put(draftOf(type, newMetadata(type, name), content));
+  }
+  state.put(draftOf(KubernetesManifestGroup, newMetadata(KubernetesManifestGroup, "cni-c"), {
+    spec: { mode: 1, data: "{apiVersion: v1, kind: Namespace, metadata: {name: b}}" },
+    labels: OF_CLUSTER,
+    annotations: { name: "cni" },
+  }));
+  const text = await exported(state);
+  match(text, /idOverride: cni-c[^]*systemExtensions:\s+- iscsi-tools\s+- zfs\n/);
+  const kept = async (template: string) => (await state.plan(template)).kept.map(({ id }) => id);
+  deepStrictEqual(await kept(text.replace(/ *- zfs\n/, "")), ["zfs", "600-off", "by-hand"]);
+  await state.sync(text);
+  const lists = [...state.resources.values()].filter(({ metadata }) => metadata.type === type.type);
+  deepStrictEqual(lists.map((list) => list.decode(type.schema).extensions), [[
+    "iscsi-tools",
+    "zfs",
+  ]]);
+  deepStrictEqual(await exported(state), text);
 });

@@ -18,9 +18,10 @@ import { backupCommand } from "./backup/command.ts";
 import { clusterCommand } from "./cluster/command.ts";
 import { diskCommand } from "./disk/command.ts";
 import { doctorCommand } from "./doctor/command.ts";
+import { EVERYDAY_TASKS } from "./everyday.ts";
 import { explainCommand } from "./explain/command.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
-import { type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
+import { formatExamples, type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
 import { historyCommands } from "./history/command.ts";
 import { joinTokenCommand } from "./join_token/command.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kubeconfig/command.ts";
@@ -169,6 +170,7 @@ export function ctlCommand(only = ""): CommandUnknownOpts {
   for (const command of commands) {
     ctl.addCommand(command, { hidden: FORMER.includes(command.name()) });
   }
-  finish(withShortHelp(ctl, SHORT_HELP));
+  finish(withShortHelp(ctl, SHORT_HELP))
+    .addHelpText("after", formatExamples("Everyday tasks", EVERYDAY_TASKS));
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, throws } from "node:assert/strict";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ctlCommand } from "./command.ts";
+import { EVERYDAY_TASKS } from "./everyday.ts";
 
 const namesOf = (only?: string): string[] => ctlCommand(only).commands.map((each) => each.name());
 
@@ -30,6 +31,54 @@ Deno.test("every command of ctl accepts --yes and -y", () => {
       command.setOptionValue("yes", undefined);
       deepStrictEqual(command.parseOptions([flag]).unknown, [], name);
       deepStrictEqual(command.getOptionValue("yes"), true, name);
+    }
+  }
+});
+
+function helpOf(line: string): string {
+  const words = line.split(" ");
+  let text = "";
+  const capture = (command: CommandUnknownOpts): CommandUnknownOpts => {
+    command.commands.forEach(capture);
+    return command.exitOverride().configureOutput({ writeOut: (part) => void (text += part) });
+  };
+  throws(() => capture(ctlCommand(words[0])).parse(words, { from: "user" }), { exitCode: 0 });
+  return text;
+}
+
+Deno.test("a help lists at most 15 commands, and --all the others but no former spelling", () => {
+  const listed = (line: string) =>
+    [
+      ...helpOf(line).replace(/^Everyday[^]*/m, "").matchAll(
+        /^ {2}([a-z-]+) \[(?:options|command)\]|^ {2}([a-z]+) {3,}/gm,
+      ),
+    ]
+      .map(([, name, group]) => name ?? group);
+  const groups = [["", "audit", "token"], ["cluster ", "rotate", "repair"], [
+    "machine ",
+    "split",
+    "",
+  ]];
+  for (const [group, rare, former] of groups) {
+    const [short, full] = [listed(`${group}--help`), listed(`${group}--help --all`)];
+    ok(short.length > 10 && short.length <= 15, `${group}lists ${short}`);
+    ok(!short.includes(rare) && full.includes(rare) && !full.includes(former), `${group}: ${full}`);
+  }
+});
+
+Deno.test("the help and the manual name every everyday task", () => {
+  const page = Deno.readTextFileSync(
+    new URL("../../docs/start/everyday-tasks.md", import.meta.url),
+  );
+  const headings = [...page.matchAll(/^## (.*)/gm)].map(([, text = ""]) => text.toLowerCase());
+  deepStrictEqual(headings.sort(), EVERYDAY_TASKS.map(([task]) => task.toLowerCase()).sort());
+  const help = helpOf("--help");
+  for (const [task, line] of EVERYDAY_TASKS) {
+    ok(help.includes(task), task);
+    const words = line.split(" ");
+    const usage = helpOf(`${words.slice(0, 3).join(" ")} --help`);
+    for (const flag of words.filter((word) => word.startsWith("--"))) {
+      ok(usage.includes(`${flag} <`), line);
     }
   }
 });

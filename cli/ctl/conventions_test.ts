@@ -12,9 +12,9 @@ const LEAVES = listLeaves();
 
 /** The names of the commands that change something. Any other command counts as one that reads. */
 const ACTIONS = `abort accept acknowledge adopt apply bucket cordon create delete drain edit install
-  key link lock login logout make-default offer pause power-cycle power-on protect readmit reboot
+  key link lock login logout make-default offer pause power-cycle power-on readmit reboot
   recover reject release rename renew replace reset-token restart-service restore resume revert
-  revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock unprotect
+  revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock
   move retry unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
 
 /** These write a file or speak a protocol of another program. */
@@ -123,6 +123,10 @@ Deno.test("released spellings mean what they meant", () => {
     "infraprovider remove a": { name: "delete" },
     "machine remove a": { name: "delete" },
     "cluster window remove a --all": { name: "delete" },
+    "cluster protect a": { name: "protect", args: "a" },
+    "cluster repair --after 5m": { after: "5m" },
+    "list clusters -w": { watch: true },
+    "token ls": { name: "list" },
     "cluster backup a": { args: "a", timeout: "none" },
     "cluster backups --deleted": { deleted: true, output: "table" },
     "jointoken delete a -f": { force: true },

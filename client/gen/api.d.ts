@@ -265,6 +265,7 @@ export interface Calls {
   "batuta.ChangeSetService/Apply": { request: Schemas["batuta.ApplyChangesRequest"]; reply: Schemas["batuta.ApplyChangesReply"] };
   "batuta.ChangeSetService/Owners": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.OwnersReply"] };
   "batuta.ChangeSetService/Plan": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.ChangePlan"] };
+  "batuta.ChangeSetService/Run": { request: Schemas["batuta.RunRequest"]; reply: Schemas["batuta.ApplyChangesReply"] };
   "batuta.ClusterExportService/CheckDetach": { request: Schemas["batuta.ExportRequest"]; reply: Schemas["batuta.DetachReport"] };
   "batuta.ClusterMoveService/Advance": { request: Schemas["batuta.AdvanceMoveRequest"]; reply: Schemas["batuta.AdvanceMoveReply"] };
   "batuta.ClusterMoveService/Claim": { request: Schemas["batuta.MoveMachineRequest"]; reply: Schemas["batuta.ClaimMachineReply"] };
@@ -638,7 +639,7 @@ export interface Schemas {
   "batuta.AdvanceMoveReply": Record<string, never>;
   "batuta.AdvanceMoveRequest": { cluster: string; moveId: string; step: "UNKNOWN" | "ABORT" | "RELEASE" | "ACTIVATE" | "FORGET" };
   "batuta.AppliedPatchesSpec": { configSha256: string; pending?: Schemas["batuta.PatchSet"]; passed?: Schemas["batuta.PatchSet"] };
-  "batuta.ApplyChangesReply": { plan?: Schemas["batuta.ChangePlan"]; written: number[]; failure?: Schemas["batuta.view.v1.Problem"] };
+  "batuta.ApplyChangesReply": { plan?: Schemas["batuta.ChangePlan"]; written: number[]; failure?: Schemas["batuta.view.v1.Problem"]; changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.ApplyChangesRequest": { changes: Schemas["batuta.view.v1.Change"][]; force: boolean; fingerprint: string };
   "batuta.AutoRevert": { state: "PENDING" | "REVERTED" | "SKIPPED"; patch?: Schemas["batuta.SuspectPatch"]; machine: string; failure: string; reason: string; time?: string };
   "batuta.AutoRevertStatusSpec": { reverts: Schemas["batuta.AutoRevert"][] };
@@ -727,8 +728,8 @@ export interface Schemas {
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
   "batuta.KMSStatusSpec": { endpoint: string; problem: string; assumeInstallerJoins: boolean };
   "batuta.KubernetesEvent": { uid: string; warning: boolean; reason: string; message: string; kind: string; namespace: string; name: string; node: string; count: number; lastSeenMs: number };
-  "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string };
-  "batuta.KubernetesManifestGroupStatusSpec.Item": { group: string; kind: string; namespace: string; name: string; state: string; diff: string; error: string };
+  "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string; kept: string[] };
+  "batuta.KubernetesManifestGroupStatusSpec.Item": { group: string; kind: string; namespace: string; name: string; state: string; diff: string; error: string; isKept: boolean };
   "batuta.KubernetesReleaseListSpec": { source: string; versions: string[]; listedMs: number; error: string };
   "batuta.KubernetesReleaseSpec": { withdrawn: boolean };
   "batuta.KubernetesRolloutSpec": { version: string; target: string; components: Record<string, Schemas["batuta.KubernetesRolloutSpec.Component"]>; knownVersions: string[]; step?: Schemas["batuta.KubernetesRolloutSpec.Step"]; preparation?: Schemas["batuta.KubernetesRolloutSpec.Preparation"]; isReverting: boolean; activity: string; reason: string; error: string };
@@ -839,14 +840,17 @@ export interface Schemas {
   "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string };
   "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean };
+  "batuta.RevertOperation": { change: string };
   "batuta.RevokeKubernetesTokensRequest": { ids: string[] };
   "batuta.RevokeKubernetesTokensResponse": Record<string, never>;
   "batuta.RevokeTokenReply": Record<string, never>;
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
+  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
+  "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
   "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
@@ -882,6 +886,7 @@ export interface Schemas {
   "batuta.TrialReply": { outcomes: string[]; refusal: string };
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
   "batuta.UntestedMachine": { machine: string; machineSet: string; causes: string[]; isOutcome: boolean };
+  "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
   "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean };
@@ -987,8 +992,8 @@ export interface Schemas {
   "management.KubeconfigRequest": { serviceAccount: boolean; serviceAccountTtl?: string; serviceAccountUser: string; serviceAccountGroups: string[]; grantType: string; breakGlass: boolean; oidcCacheBaseDir: string; oidcCacheIsolation: boolean };
   "management.KubeconfigResponse": { kubeconfig: string };
   "management.KubernetesSSAOptions": { inventoryPolicy: "MUST_MATCH" | "ADOPT_IF_NO_INVENTORY" | "ADOPT_ALL"; reconcileTimeout?: string; forceConflicts: boolean; noPrune: boolean };
-  "management.KubernetesSyncManifestRequest": { dryRun: boolean; ssa?: Schemas["management.KubernetesSSAOptions"] };
-  "management.KubernetesSyncManifestResponse": { responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT"; path: string; object: string; diff: string; skipped: boolean };
+  "management.KubernetesSyncManifestRequest": { dryRun: boolean; ssa?: Schemas["management.KubernetesSSAOptions"]; deleteData: string[] };
+  "management.KubernetesSyncManifestResponse": { responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT"; path: string; object: string; diff: string; skipped: boolean; keptFor: string };
   "management.KubernetesUpgradePreChecksRequest": { newVersion: string };
   "management.KubernetesUpgradePreChecksResponse": { ok: boolean; reason: string };
   "management.ListServiceAccountsResponse": { serviceAccounts: Schemas["management.ListServiceAccountsResponse.ServiceAccount"][] };

@@ -28,7 +28,7 @@ export function isProtected(
 }
 
 function unprotect(cluster: string): string {
-  return `"${sh`batuta ctl cluster unprotect ${cluster}`}"`;
+  return `"${sh`batuta ctl cluster set ${cluster} --deletion-protection off`}"`;
 }
 
 /** Removing an imported or detached cluster wipes nothing. */

@@ -45,7 +45,7 @@ export const checkEndpointChange: ClusterRule = ({ metadata, stored }, refuse, {
       return refuse(
         annotationField(SETTINGS.endpoint.key),
         `must stay "${before.endpoint}": add it to the template, or run ` +
-          `"${sh`batuta ctl cluster endpoint ${metadata.id} server`}" to use the server's load balancer`,
+          `"${sh`batuta ctl cluster set ${metadata.id} --control-plane-endpoint server`}" to use the server's load balancer`,
       );
     }
   }

@@ -16,7 +16,7 @@ import { sourcesOf } from "./image_sources.ts";
 export const checkImageSources: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
   const { metadata: { id, annotations }, spec: { talosVersion }, stored } = change;
   if (stored === undefined) return;
-  const move = `run "${sh`batuta ctl cluster images ${id} --update`}"`;
+  const move = `run "${sh`batuta ctl cluster set ${id} --update-images`}"`;
   const hasNewTalos = stored.spec.talosVersion !== talosVersion;
   const requested = annotations[ANNOTATION_IMAGE_SOURCES];
   if (requested && requested !== stored.metadata.annotations[ANNOTATION_IMAGE_SOURCES]) {

@@ -24,7 +24,7 @@ export const DisruptionReason = defineReasons({
     description: "Machines that are down already count against the disruption budget.",
     nextStep: "Bring the machine back or uncordon it. To continue without it, remove it, lock it " +
       "if it is a worker, or raise the budget.",
-    command: "batuta ctl cluster disruptions <cluster>",
+    command: "batuta ctl cluster show <cluster>",
   },
   WaitingForHealthChecks: {
     severity: "progress",
@@ -38,7 +38,7 @@ export const DisruptionReason = defineReasons({
     description: "A health check of the cluster fails, so no further machine is taken down. This " +
       "is normal while storage rebuilds its replicas.",
     nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
-    command: "batuta ctl cluster disruptions <cluster>",
+    command: "batuta ctl cluster show <cluster>",
   },
   WaitingForVolumeDetach: {
     severity: "progress",

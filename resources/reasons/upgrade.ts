@@ -40,7 +40,7 @@ export const UpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "A health check of the cluster fails, so no further machine is upgraded.",
     nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
-    command: "batuta ctl cluster disruptions <cluster>",
+    command: "batuta ctl cluster show <cluster>",
   },
   UpgradeNotPossible: {
     severity: "actionRequired",

@@ -29,7 +29,7 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
 }, {
   key: "risks.deletionProtection",
   value: true,
-  effect: 'A cluster can be deleted only after "batuta ctl cluster unprotect".',
+  effect: 'A cluster can be deleted only after "batuta ctl cluster set --deletion-protection off".',
 }, {
   key: "risks.canaryReboots",
   value: true,

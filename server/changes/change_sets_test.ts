@@ -169,7 +169,12 @@ Deno.test("deletion protection refuses every way to lose the control plane", asy
       [remove(MachineSetNode, second), remove(MachineSetNode, MACHINE)],
       [cluster("a")],
     ]
-  ) match(await refusalOf(...changes), /deletion protection.*ctl cluster unprotect a"/);
+  ) {
+    match(
+      await refusalOf(...changes),
+      /deletion protection.*ctl cluster set a --deletion-protection off"/,
+    );
+  }
   match(await refusalOf(protection("false"), remove(Cluster, "a")), /in a change of its own/);
   match(await refusalOf(protection("no")), /must be "true" or "false"/);
   strictEqual(await refusalOf(remove(MachineSetNode, second)), "");

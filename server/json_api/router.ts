@@ -7,6 +7,7 @@ import { findNearest } from "../../base/nearest.ts";
 import { invalid } from "./decode.ts";
 import { apiError } from "./errors.ts";
 import { BASE_PATH, type Route } from "./route.ts";
+import { findType } from "./types_by_name.ts";
 
 /** A route, and the values of its path parameters. */
 interface Match {
@@ -50,7 +51,10 @@ export function findRoute(routes: readonly Route[], method: string, path: string
     (BASE_PATH + route.path).split("/")
       .map((part, at) => part.startsWith("{") && shown.split("/")[at] || part).join("/")
   );
-  const nearest = findNearest(shown, similar);
+  const [type = ""] = shown.slice(BASE_PATH.length + 1).split("/");
+  const nearest = findType(type)
+    ? shown.replace(BASE_PATH, `${BASE_PATH}/resources`)
+    : findNearest(shown, similar);
   const advice = nearest ? `did you mean ${nearest}?` : `${BASE_PATH}/openapi.json lists them`;
   throw new CodedError("notFound", `There is no route ${shown}; ${advice}`);
 }

@@ -149,7 +149,7 @@ async function runSuite(options: Options, folder: string): Promise<number> {
   }
   if (stop.signal.aborted || options.keep && count("failed", "downtime") > 0) {
     console.log(
-      `The cluster is kept. To remove it, run:\n  batuta ctl cluster unprotect ${plan.cluster}\n` +
+      `The cluster is kept. To remove it, run:\n  batuta ctl cluster set ${plan.cluster} --deletion-protection off\n` +
         `  batuta ctl cluster delete ${plan.cluster}`,
     );
     outcomes.push("skipped");

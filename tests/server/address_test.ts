@@ -68,7 +68,10 @@ async function detach(server: ServerProcess, machine: EmulatedMachine): Promise<
   const folder = await Deno.makeTempDir();
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   const options = { ...connectionOf(server), to: folder, detach: true, timeout: "4m" };
-  await assert.rejects(runClusterExport(CLUSTER, options), /batuta ctl cluster endpoint one URL/);
+  await assert.rejects(
+    runClusterExport(CLUSTER, options),
+    /batuta ctl cluster set one --control-plane-endpoint URL/,
+  );
   await runClusterEndpoint(CLUSTER, machine.hardware.address, { ...options, output: "text" });
   await withState(
     options,

@@ -226,7 +226,7 @@ const STEPS: Record<
     strictEqual(
       wordsOf(await preview(removal(MachineSetNode, ids[1]))),
       "DATA_LOSS Drains and wipes 1 machine of one-workers.\n! A removal wipes a machine when its " +
-        'drain times out, despite any PodDisruptionBudget; "batuta ctl cluster disruptions one ' +
+        'drain times out, despite any PodDisruptionBudget; "batuta ctl cluster set one ' +
         '--drain strict" changes that.',
     );
     match(

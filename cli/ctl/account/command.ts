@@ -5,20 +5,10 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { roleOption, ttlOption } from "./shared.ts";
 import { commandGroup, listCommand, readingCommand, serverCommand, yesOption } from "../options.ts";
-import { tokenCommand } from "../token/command.ts";
+import { API_EXAMPLE, tokenCommand } from "../token/command.ts";
 
 const EMAIL_HELP = "email address of the user";
 const NAME_HELP = "service account name";
-
-const API_EXAMPLE = `
-Call the JSON API with a token:
-  batuta ctl serviceaccount create ci --role Reader --no-key
-  TOKEN=$(batuta ctl serviceaccount token create ci)
-  curl -H "Authorization: Bearer $TOKEN" https://SERVER/api/v1/resources/clusters
-
-/api/v1/openapi.json lists the routes. The npm package exports a TypeScript client
-as "batuta/client". With a private CA, pass --cacert FILE to curl, and set
-NODE_EXTRA_CA_CERTS=FILE for Node.js.`;
 
 function setRoleCommand(argument: "<email>" | "<name>", help: string): CommandUnknownOpts {
   return serverCommand(

@@ -18,7 +18,7 @@ import { usageError } from "../../usage.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster, readCluster } from "./list.ts";
 import { parseDuration } from "../../../lang/duration.ts";
-import { print } from "../output/print.ts";
+import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 
 /** Sets the channel and the delay if they are given, and prints the available upgrades. */
@@ -27,49 +27,77 @@ export async function runClusterChannel(
   word: string | undefined,
   options: ConnectOptions & OutputOptions & { readonly delay?: string },
 ): Promise<void> {
-  const [channel, delay] = [word, options.delay].map((text) => text?.trim().toLowerCase());
-  if (channel !== undefined && channel !== PATCH_CHANNEL && channel !== "none") {
-    throw usageError(`the channel must be "${PATCH_CHANNEL}" or "none": got "${word}"`);
-  }
-  const [syntax, isValid] = SETTINGS.releaseDelayMs.syntax;
-  if (delay !== undefined && !isValid(delay)) {
-    throw usageError(`--delay must be ${syntax}: got "${options.delay}"`);
-  }
-  if (delay !== undefined && channel !== PATCH_CHANNEL) {
-    throw usageError(`--delay needs the channel "${PATCH_CHANNEL}" after the cluster's name`);
-  }
+  const [channel, delay] = readChannel(word, options.delay, "--delay");
   await withState(options, async (state, connection) => {
     const id = await getCluster(state, name);
     if (channel !== undefined) {
       await retryOnConflict(() => setChannel(state, connection, id, channel, delay));
     }
-    // The server delays this read until it has processed the preceding write.
-    const status = (await findResource(state, ClusterReleaseStatus, id))?.spec;
-    const { annotations } = (await readCluster(state, id)).metadata;
-    const followed = annotations[SETTINGS.releaseChannel.key];
-    const wait = annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback;
-    const data = {
-      cluster: id,
-      channel: followed ?? "none",
-      delaySeconds: parseDuration(wait),
-      talos: releasesOf(status?.talos),
-      kubernetes: releasesOf(status?.kubernetes),
-      reason: status?.reason ?? "",
-    };
-    const lines = [
-      followed === undefined
-        ? `cluster ${id} follows no release channel`
-        : `cluster ${id} follows patch releases with a delay of ${wait}`,
-      status?.talos && describe("Talos", status.talos),
-      status?.kubernetes && describe("Kubernetes", status.kubernetes),
-      status?.reason,
-    ];
-    print(
-      options.output,
-      data,
-      () => lines.flatMap((line) => line ? `${oneLine(line)}\n` : []).join(""),
-    );
+    printDescription(options.output, await describeChannel(state, id));
   });
+}
+
+/** Checks a channel, and the delay of this option. */
+export function readChannel(
+  word: string | undefined,
+  given: string | undefined,
+  option: string,
+): (string | undefined)[] {
+  const [channel, delay] = [word, given].map((text) => text?.trim().toLowerCase());
+  if (channel !== undefined && channel !== PATCH_CHANNEL && channel !== "none") {
+    throw usageError(`the channel must be "${PATCH_CHANNEL}" or "none": got "${word}"`);
+  }
+  const [syntax, isValid] = SETTINGS.releaseDelayMs.syntax;
+  if (delay !== undefined && !isValid(delay)) {
+    throw usageError(`${option} must be ${syntax}: got "${given}"`);
+  }
+  if (delay !== undefined && channel !== PATCH_CHANNEL) {
+    throw usageError(`${option} needs the channel "${PATCH_CHANNEL}"`);
+  }
+  return [channel, delay];
+}
+
+/** The channel of a cluster, and the available upgrades. */
+export async function describeChannel(state: State, id: string): Promise<Description> {
+  // The server delays this read until it has processed the preceding write.
+  const status = (await findResource(state, ClusterReleaseStatus, id))?.spec;
+  const { annotations } = (await readCluster(state, id)).metadata;
+  const followed = annotations[SETTINGS.releaseChannel.key];
+  const wait = annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback;
+  const data = {
+    cluster: id,
+    channel: followed ?? "none",
+    delaySeconds: parseDuration(wait),
+    talos: releasesOf(status?.talos),
+    kubernetes: releasesOf(status?.kubernetes),
+    reason: status?.reason ?? "",
+  };
+  const lines = [
+    followed === undefined
+      ? `cluster ${id} follows no release channel`
+      : `cluster ${id} follows patch releases with a delay of ${wait}`,
+    status?.talos && describe("Talos", status.talos),
+    status?.kubernetes && describe("Kubernetes", status.kubernetes),
+    status?.reason,
+  ];
+  return { data, text: lines.flatMap((line) => line ? `${oneLine(line)}\n` : []).join("") };
+}
+
+/** The annotations of a Cluster that follows this channel. */
+export function withChannel(
+  before: Readonly<Record<string, string>>,
+  channel: string,
+  delay: string | undefined,
+): Record<string, string> {
+  const annotations = { ...before };
+  if (channel === PATCH_CHANNEL) {
+    annotations[SETTINGS.releaseChannel.key] = channel;
+    if (delay !== undefined) annotations[SETTINGS.releaseDelayMs.key] = delay;
+  } else {
+    delete annotations[SETTINGS.releaseChannel.key];
+    delete annotations[SETTINGS.releaseDelayMs.key];
+  }
+  return annotations;
 }
 
 async function setChannel(
@@ -80,14 +108,7 @@ async function setChannel(
   delay: string | undefined,
 ): Promise<void> {
   const cluster = await readCluster(state, id);
-  const annotations = { ...cluster.metadata.annotations };
-  if (channel === PATCH_CHANNEL) {
-    annotations[SETTINGS.releaseChannel.key] = channel;
-    if (delay !== undefined) annotations[SETTINGS.releaseDelayMs.key] = delay;
-  } else {
-    delete annotations[SETTINGS.releaseChannel.key];
-    delete annotations[SETTINGS.releaseDelayMs.key];
-  }
+  const annotations = withChannel(cluster.metadata.annotations, channel, delay);
   if (sameRecord(annotations, cluster.metadata.annotations)) return;
   const content = { spec: cluster.spec, annotations };
   await warnOfOwners(connection, [applyChange(draftOf(Cluster, cluster.metadata, content))]);

@@ -17,13 +17,15 @@ import {
   underHeading,
   yesOption,
 } from "../options.ts";
-import { disruptionCommands } from "./disruption_command.ts";
+import { rebootCommand } from "./disruption_command.ts";
+import { formerCommands } from "./former_command.ts";
 import { handoverCommands } from "./handover_command.ts";
 import { lifecycleCommands } from "./lifecycle_command.ts";
 import { recoverCommand, restoreCommand } from "./recovery_command.ts";
 import { waitingCommand, withWaitDuration } from "../wait_options.ts";
 import { outputOption } from "../output/formats.ts";
-import { createBackupCommand, listBackupsCommand } from "../backup/command.ts";
+import { withShortHelp } from "../help.ts";
+import { setCommand, showCommand } from "../settings/command.ts";
 
 function onCluster(name: string, description: string) {
   return serverCommand(name, description).argument("<cluster>", "cluster name");
@@ -71,8 +73,11 @@ function upgradeCommand(): CommandUnknownOpts {
     { wait: true, until: "the upgrade has finished", timeout: "none" },
   )
     .argument("<cluster>", "cluster name")
-    .option("--talos <version>", "target Talos version")
-    .option("--kubernetes <version>", "target Kubernetes version")
+    .option(
+      "--talos <version>",
+      "target Talos version, such as 1.14.1, or a minor version such as 1.14",
+    )
+    .option("--kubernetes <version>", "target Kubernetes version, or a minor version")
     .addOption(
       new Option("--abort", "roll back an unfinished upgrade to the previous versions")
         .conflicts(["talos", "kubernetes"]),
@@ -86,15 +91,6 @@ function upgradeCommand(): CommandUnknownOpts {
     .addOption(acceptRiskOption())
     .action(async (cluster, options) =>
       (await import("./upgrade.ts")).runClusterUpgrade(cluster, options)
-    );
-}
-
-function channelCommand(): CommandUnknownOpts {
-  return showing("channel", "show available upgrades, or follow patch releases automatically")
-    .argument("[channel]", '"patch" to follow the newest patch releases, or "none" to stop')
-    .option("--delay <duration>", "wait this long after a release is first offered (default: 7d)")
-    .action(async (cluster, channel, options) =>
-      (await import("./channel.ts")).runClusterChannel(cluster, channel, options)
     );
 }
 
@@ -126,28 +122,6 @@ function manifestsCommand(): CommandUnknownOpts {
     );
 }
 
-function imagesCommand(): CommandUnknownOpts {
-  return showing("images", "show the image factory, registry and discovery service of a cluster")
-    .option("--update", "move the cluster to those of the server; shows the plan and asks first")
-    .option("--dry-run", "show the plan of --update and change nothing")
-    .addOption(acceptRiskOption())
-    .addOption(yesOption())
-    .action(async (cluster, options) =>
-      (await import("./images.ts")).runClusterImages(cluster, options)
-    );
-}
-
-function contractCommand(): CommandUnknownOpts {
-  return showing("contract", "show or raise the Talos version whose defaults a cluster has")
-    .option("--to <version>", "the new contract, such as v1.13; shows the plan and asks first")
-    .option("--dry-run", "show the plan of --to and change nothing")
-    .addOption(acceptRiskOption())
-    .addOption(yesOption())
-    .action(async (cluster, options) =>
-      (await import("./contract.ts")).runClusterContract(cluster, options)
-    );
-}
-
 function lockCommand(name: "lock" | "unlock", description: string): CommandUnknownOpts {
   const command = onCluster(name, description);
   if (name === "unlock") {
@@ -158,12 +132,6 @@ function lockCommand(name: "lock" | "unlock", description: string): CommandUnkno
   }
   return command.action(async (cluster, options) =>
     (await import("./lock.ts")).runClusterLock(cluster, name === "lock", options)
-  );
-}
-
-function protectCommand(name: "protect" | "unprotect", description: string): CommandUnknownOpts {
-  return onCluster(name, description).action(async (cluster, options) =>
-    (await import("./protect.ts")).runClusterProtect(cluster, name === "protect", options)
   );
 }
 
@@ -183,29 +151,37 @@ function rotateCommand(): CommandUnknownOpts {
 
 /** The command `cluster`. */
 export function clusterCommand(): CommandUnknownOpts {
-  return commandGroup("cluster", "manage clusters", [
+  const group = commandGroup("cluster", "create, change, upgrade and delete clusters", [
     ...underHeading("Inspect", [
       spanningListCommand("list clusters")
         .addOption(selectorOption())
         .action(async (options) => (await import("./list.ts")).runClusterList(options)),
       withWaitDuration(statusCommand(), "--timeout=0"),
+      showCommand(),
     ]),
-    ...underHeading("Create and change", [...lifecycleCommands(), labelCommand(), rotateCommand()]),
+    ...underHeading("Create and change", [
+      ...lifecycleCommands(),
+      setCommand(),
+      labelCommand(),
+      rotateCommand(),
+    ]),
     ...underHeading("Upgrade", [
       withWaitDuration(upgradeCommand(), "--no-wait"),
-      channelCommand(),
       manifestsCommand(),
-      imagesCommand(),
-      contractCommand(),
     ]),
-    ...underHeading("Control disruptions", [...maintenanceCommands(), ...disruptionCommands()]),
+    ...underHeading("Control disruptions", [...maintenanceCommands(), rebootCommand()]),
     ...underHeading("Guard against mistakes", [
       lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
       lockCommand("unlock", "allow changes to a locked cluster again"),
-      protectCommand("protect", "turn on deletion protection, which allows all other changes"),
-      protectCommand("unprotect", "turn off deletion protection"),
     ]),
     ...underHeading("Recover", [restoreCommand(), recoverCommand(), releaseCommand()]),
     ...underHeading("Move in and out", [adoptCommand(), ...handoverCommands()]),
-  ], [createBackupCommand("backup"), listBackupsCommand("backups")]);
+  ], formerCommands());
+  return withShortHelp(group, {
+    commands:
+      "list status show create scale delete set upgrade manifests pause resume reboot restore adopt export"
+        .split(" "),
+    others:
+      "cluster labels, CA rotation, maintenance windows, locks, a lost quorum, forced removals and moves to another server",
+  });
 }

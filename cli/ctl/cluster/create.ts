@@ -18,7 +18,12 @@ import { withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { readTimeout } from "../usage.ts";
-import { buildTemplate, readClusterRequest, type TemplateOptions } from "./create_template.ts";
+import {
+  buildTemplate,
+  lacksRoomForPods,
+  readClusterRequest,
+  type TemplateOptions,
+} from "./create_template.ts";
 import { followProgress } from "./progress.ts";
 import type { WaitOptions } from "../wait_options.ts";
 
@@ -89,7 +94,7 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
     console.log(
       `Cluster ${name} with Talos ${talos?.version} and Kubernetes ${kubernetes?.version}`,
     );
-    if (request.roles.length === 1) {
+    if (lacksRoomForPods(request)) {
       console.error(
         "batuta: without workers, pods run only if a patch sets cluster.allowSchedulingOnControlPlanes",
       );

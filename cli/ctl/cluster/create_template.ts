@@ -9,20 +9,34 @@ import { findNearest } from "../../../base/nearest.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { setIdOf } from "../../../templates/ids.ts";
 import type { PatchItem, SetDocument, TemplateDocument } from "../../../templates/model.ts";
 import { readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 import type { Server } from "../answers.ts";
 import { resolveMachines } from "../machine/name.ts";
 import { checkPatchText } from "../patch/write.ts";
+import { readAddress } from "../settings/addresses.ts";
+import {
+  CNI_NAME,
+  type CniChoice,
+  cniGroupIdOf,
+  readCni,
+  WITHOUT_FLANNEL,
+} from "../settings/cni.ts";
+import { checkExtensions } from "../settings/extensions.ts";
+import { patchItemOf } from "../settings/scope.ts";
+import { type VipOptions, vipPatchOf } from "../settings/vip.ts";
 import { readCount, readList, readSeconds } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
 import { chooseVersions, claimNamed, listFree, pickFree, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
 
 /** The options that describe a new cluster. */
-export interface TemplateOptions {
+export interface TemplateOptions extends VipOptions {
+  readonly cni?: string;
   readonly controlPlanes?: readonly string[];
   readonly workers?: readonly string[];
   readonly selector?: string;
@@ -55,7 +69,10 @@ interface RoleRequest {
 
 /** The options after they are checked and their files are read. */
 export interface ClusterRequest
-  extends Pick<TemplateOptions, "talos" | "kubernetes" | "diskEncryption" | "embeddedDiscovery"> {
+  extends
+    Pick<TemplateOptions, "talos" | "kubernetes" | "diskEncryption" | "embeddedDiscovery">,
+    VipOptions {
+  readonly cniChoice: CniChoice | undefined;
   readonly roles: readonly RoleRequest[];
   readonly patches: readonly PatchItem[];
   readonly extensions: readonly string[];
@@ -98,7 +115,11 @@ function readLabels(words: readonly string[] = []): Record<string, string> {
 /** Checks the options without a server. */
 export function readClusterRequest(options: TemplateOptions): ClusterRequest {
   const { controlPlaneSelector, controlPlaneClass, backupInterval } = options;
-  const { controlPlaneEndpoint: endpoint, serviceAccountIssuer: issuer } = options;
+  const vip = options.vip === undefined ? undefined : readAddress("--vip", options.vip);
+  const { controlPlaneEndpoint: endpoint = vip, serviceAccountIssuer: issuer } = options;
+  if (options.interface !== undefined && vip === undefined) {
+    throw usageError("--interface needs --vip");
+  }
   const hasOwnSource = (controlPlaneSelector ?? controlPlaneClass) !== undefined;
   const planes: RoleRequest = {
     kind: "ControlPlane",
@@ -129,6 +150,7 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
     ...options,
     roles: hasWorkers ? [planes, workers] : [planes],
     patches: readPatches("--patch", options.patch),
+    cniChoice: options.cni === undefined ? undefined : readCni(options.cni),
     extensions: [...new Set(readList(options.extension))],
     backupInterval: interval,
     labels: readLabels(options.label),
@@ -137,6 +159,16 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
       ...(issuer === undefined ? {} : { [SETTINGS.issuer.key]: issuer.trim() }),
     },
   };
+}
+
+/** Whether there are no workers, and no patch lets pods run on the control planes. */
+export function lacksRoomForPods({ roles, patches }: ClusterRequest): boolean {
+  const allows =
+    /^[^#\n]*(?:allowSchedulingOn\w+"?: *(?:true|yes|on)\b|taints"?:[^]*\$patch"?: *"?delete)/im;
+  return roles.length === 1 &&
+    ![...patches, ...roles.flatMap((role) => role.patches)].some(({ inline = "" }) =>
+      allows.test(inline)
+    );
 }
 
 /** The selectors that a role's machines match; `undefined` if a provider creates the machines. */
@@ -163,7 +195,7 @@ export async function buildTemplate(
   name: string,
   request: ClusterRequest,
 ): Promise<TemplateDocument[]> {
-  const { roles, patches, extensions, labels, annotations, backupInterval: interval } = request;
+  const { roles, cniChoice: cni, labels, annotations, backupInterval: interval } = request;
   const [inventory, taken] = [await readInventory({ state, channel }), new Set<string>()];
   const named = await Promise.all(roles.map(({ names }) => resolveMachines(state, names)));
   claimNamed(inventory, named.flat(), taken);
@@ -183,6 +215,30 @@ export async function buildTemplate(
       patches,
     };
   });
+  const extensions = await checkExtensions(state, talos, request.extensions);
+  // With the IDs of `cluster set`, that command can change the settings later.
+  const cluster = { [LABEL_CLUSTER]: name };
+  const patches = [
+    ...request.patches,
+    ...cni?.hasFlannel === false ? [patchItemOf(cluster, CNI_NAME, WITHOUT_FLANNEL)] : [],
+  ];
+  const manifests = cni?.manifests === undefined ? undefined : [
+    {
+      name: CNI_NAME,
+      idOverride: cniGroupIdOf(name),
+      mode: "full" as const,
+      inline: cni.manifests,
+    },
+  ];
+  const [planes] = sets;
+  if (request.vip !== undefined && planes !== undefined) {
+    const machines = [...candidates].filter(({ metadata }) =>
+      planes.machines?.includes(metadata.id) ?? true
+    );
+    const scope = { [LABEL_MACHINE_SET]: setIdOf(name, planes) };
+    const patch = patchItemOf(scope, "vip", vipPatchOf(machines, talos, request));
+    sets[0] = { ...planes, patches: [...planes.patches ?? [], patch] };
+  }
   const features = {
     ...request.diskEncryption ? { diskEncryption: true } : {},
     ...request.embeddedDiscovery
@@ -196,7 +252,7 @@ export async function buildTemplate(
     ...(Object.keys(labels).length === 0 ? {} : { labels }),
     ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
     talos: { version: `v${talos}` },
-    kubernetes: { version: `v${kubernetes}` },
+    kubernetes: { version: `v${kubernetes}`, manifests },
     features: Object.keys(features).length === 0 ? undefined : features,
     systemExtensions: extensions.length === 0 ? undefined : extensions,
     patches,

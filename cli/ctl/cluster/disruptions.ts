@@ -25,8 +25,8 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster, readCluster } from "./list.ts";
-import { print } from "../output/print.ts";
-import type { Format, OutputOptions } from "../output/formats.ts";
+import { type Description, printDescription } from "../output/print.ts";
+import type { OutputOptions } from "../output/formats.ts";
 
 /** The setting of each option, and whether the case of its value matters. */
 const OPTIONS = [
@@ -39,33 +39,44 @@ const OPTIONS = [
   ["rebootMode", SETTINGS.rebootMode, false],
 ] as const;
 
-type Options =
-  & ConnectOptions
-  & OutputOptions
-  & { readonly [N in (typeof OPTIONS)[number][0]]?: string };
+/** The options of the settings. */
+export type DisruptionOptions = { readonly [N in (typeof OPTIONS)[number][0]]?: string };
+
+/** The annotations of a Cluster with the settings that are given. */
+export function withDisruptions(
+  before: Readonly<Record<string, string>>,
+  options: DisruptionOptions,
+): Record<string, string> {
+  const annotations = { ...before };
+  for (const [option, { key }, keepsCase] of OPTIONS) {
+    const text = options[option]?.trim();
+    if (text?.toLowerCase() === "default") delete annotations[key];
+    else if (text !== undefined) annotations[key] = keepsCase ? text : text.toLowerCase();
+  }
+  return annotations;
+}
 
 /** Stores the settings that are given, which the server validates, and prints all of them. */
-export async function runClusterDisruptions(name: string, options: Options): Promise<void> {
+export async function runClusterDisruptions(
+  name: string,
+  options: ConnectOptions & OutputOptions & DisruptionOptions,
+): Promise<void> {
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     await retryOnConflict(async () => {
       const cluster = await readCluster(state, id);
-      const annotations = { ...cluster.metadata.annotations };
-      for (const [option, { key }, keepsCase] of OPTIONS) {
-        const text = options[option]?.trim();
-        if (text?.toLowerCase() === "default") delete annotations[key];
-        else if (text !== undefined) annotations[key] = keepsCase ? text : text.toLowerCase();
-      }
+      const annotations = withDisruptions(cluster.metadata.annotations, options);
       if (sameRecord(annotations, cluster.metadata.annotations)) return;
       const content = { spec: cluster.spec, annotations };
       await warnOfOwners(channel, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
       await replaceResource(state, Cluster, cluster, content);
     });
-    await show(state, id, options.output);
+    printDescription(options.output, await describeDisruptions(state, id));
   });
 }
 
-async function show(state: State, id: string, format: Format): Promise<void> {
+/** The settings, and the machines that are down or wait. */
+export async function describeDisruptions(state: State, id: string): Promise<Description> {
   const { metadata } = await readCluster(state, id);
   const settings = settingsOf(metadata);
   const policy = await findResource(state, RiskPolicy, RISK_POLICY_ID);
@@ -121,5 +132,5 @@ async function show(state: State, id: string, format: Format): Promise<void> {
   ];
   const lines = rows.filter(([, value]) => value !== "")
     .map(([label, value]) => `${`${label}:`.padEnd(17)}${oneLine(value)}\n`);
-  print(format, data, () => lines.join(""));
+  return { data, text: lines.join("") };
 }

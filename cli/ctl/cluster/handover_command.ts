@@ -13,7 +13,8 @@ import {
 } from "../options.ts";
 import { timeoutOption } from "../wait_options.ts";
 
-function endpointCommand(): CommandUnknownOpts {
+/** The command `endpoint`, which `show` and `set` replace. */
+export function endpointCommand(): CommandUnknownOpts {
   return readingCommand(
     "endpoint",
     "show or change the control plane endpoint; tokens and kubeconfigs stay valid",
@@ -69,7 +70,7 @@ function moveCommand(): CommandUnknownOpts {
     );
 }
 
-/** The commands `endpoint`, `export` and `move`. */
+/** The commands `export` and `move`. */
 export function handoverCommands(): CommandUnknownOpts[] {
-  return [endpointCommand(), exportCommand(), moveCommand()];
+  return [exportCommand(), moveCommand()];
 }

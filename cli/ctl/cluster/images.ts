@@ -4,6 +4,7 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
+import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, findResource, findResources } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
@@ -18,9 +19,9 @@ import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import { withState } from "../connect.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
 import { isData, type OutputOptions, requireText } from "../output/formats.ts";
-import { print } from "../output/print.ts";
+import { printDescription } from "../output/print.ts";
 
 function settingsOf(sources: ClusterSources): Record<string, string> {
   return {
@@ -48,6 +49,30 @@ function formatComparison(pinned: ClusterSources, offered: ClusterSources): stri
   }).join("");
 }
 
+/** The sources that a cluster has pinned, and those of the server. */
+export async function readSources(
+  state: State,
+  id: string,
+): Promise<{ pinned: ClusterSources; offered: ClusterSources }> {
+  const pinned = sourcesOf(await findResource(state, ClusterConfigVersion, id));
+  const offered = sourcesOf((await findResources(state, FeaturesConfig))[0]);
+  if (pinned === undefined || offered === undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cluster "${id}" has no image sources yet: run "${sh`batuta ctl explain cluster ${id}`}"`,
+    );
+  }
+  return { pinned, offered };
+}
+
+/** Compares the sources of a cluster with those of the server. */
+export async function describeImages(state: State, id: string) {
+  const { pinned, offered } = await readSources(state, id);
+  const upToDate = isSameSources(pinned, offered);
+  const data = { cluster: id, upToDate, current: dataOf(pinned), server: dataOf(offered) };
+  return { data, text: formatComparison(pinned, offered) };
+}
+
 /** Prints the sources. With `--update`, previews the move and applies it. */
 export async function runClusterImages(
   name: string,
@@ -57,25 +82,16 @@ export async function runClusterImages(
   if (options.update || options.dryRun) requireText(output, "--update and --dry-run");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
-    const cluster = await findResource(state, Cluster, id);
-    const pinned = sourcesOf(await findResource(state, ClusterConfigVersion, id));
-    const offered = sourcesOf((await findResources(state, FeaturesConfig))[0]);
-    if (cluster === undefined || pinned === undefined || offered === undefined) {
-      throw new CodedError(
-        "failedPrecondition",
-        `Cluster "${id}" has no image sources yet: run "${sh`batuta ctl explain cluster ${id}`}"`,
-      );
-    }
-    const upToDate = isSameSources(pinned, offered);
-    const data = { cluster: id, upToDate, current: dataOf(pinned), server: dataOf(offered) };
-    print(output, data, () => formatComparison(pinned, offered));
+    const described = await describeImages(state, id);
+    printDescription(output, described);
     if (isData(output)) return;
-    if (upToDate) return console.log("The cluster uses the server's sources");
+    if (described.data.upToDate) return console.log("The cluster uses the server's sources");
     if (!options.update && !options.dryRun) {
       return console.log(
-        `To use the server's sources: ${sh`batuta ctl cluster images ${id} --update`}`,
+        `To use the server's sources: ${sh`batuta ctl cluster set ${id} --update-images`}`,
       );
     }
+    const [cluster, { offered }] = [await readCluster(state, id), await readSources(state, id)];
     const annotations = {
       ...cluster.metadata.annotations,
       [ANNOTATION_IMAGE_SOURCES]: formatSources(offered),

@@ -5,6 +5,7 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import { acceptRiskOption, dryRunOption, yesOption } from "../options.ts";
+import { cniOption, interfaceOption } from "../settings/command.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 function operation(name: string, description: string, until: string) {
@@ -46,9 +47,12 @@ function createCommand(): CommandUnknownOpts {
       "system extension, such as siderolabs/iscsi-tools; repeatable",
       collect,
     )
+    .addOption(cniOption())
+    .option("--vip <address>", "virtual IP that the control planes share")
+    .addOption(interfaceOption("the VIP"))
     .option(
       "--control-plane-endpoint <url>",
-      "VIP or DNS name of the Kubernetes API (default: the server's load balancer)",
+      "VIP or DNS name of the Kubernetes API (default: --vip, or the server's load balancer)",
     )
     .option(
       "--service-account-issuer <url>",
@@ -72,7 +76,7 @@ function machinesOption<Flags extends string>(flags: Flags, description: string)
 function scaleCommand(): CommandUnknownOpts {
   return operation(
     "scale",
-    "add machines to a cluster, or remove and wipe them",
+    "add workers or control planes, or remove and wipe them",
     "the machines have joined or left",
   )
     .argument("<cluster>", "cluster name")

@@ -13,6 +13,8 @@ import {
   underHeading,
   yesOption,
 } from "../options.ts";
+import { withShortHelp } from "../help.ts";
+import { machineSetCommand } from "../settings/command.ts";
 import { waitingCommand } from "../wait_options.ts";
 import { outputOption } from "../output/formats.ts";
 
@@ -133,7 +135,7 @@ function membershipCommands(): CommandUnknownOpts[] {
   return [
     operation(
       "replace",
-      "add a replacement to the cluster, then remove this machine from it",
+      "replace a machine, also a dead one: add another to the cluster, then remove this one",
       "the machine has left",
       "30m",
     )
@@ -240,13 +242,26 @@ function inspectCommands(): CommandUnknownOpts[] {
       .action(async (machine, options) =>
         (await import("./show.ts")).runMachineShow(machine, options)
       ),
+    showing("config", "show the Talos configuration of a machine, without its secrets")
+      .action(async (machine, options) =>
+        (await import("./config.ts")).runMachineConfig(machine, options)
+      ),
     logsCommand(),
     showing("diff", "show the pending configuration change of a machine")
       .option("--history", "also show the configuration changes that were already applied")
       .action(async (machine, options) =>
         (await import("./diff.ts")).runMachineDiff(machine, options)
       ),
-    showing("label", "set or remove labels of a machine; without labels, show them")
+  ];
+}
+
+function changeCommands(): CommandUnknownOpts[] {
+  return [
+    machineSetCommand(),
+    showing(
+      "label",
+      'show or change the labels that select a machine; it labels no Node, "set --node-label" does',
+    )
       .addArgument(labelsArgument())
       .action(async (machine, labels, options) =>
         (await import("./label.ts")).runMachineLabel(machine, labels, options)
@@ -256,11 +271,19 @@ function inspectCommands(): CommandUnknownOpts[] {
 
 /** The command `machine`. */
 export function machineCommand(): CommandUnknownOpts {
-  return commandGroup("machine", "manage machines", [
-    ...underHeading("Inspect and label", inspectCommands()),
+  const group = commandGroup("machine", "inspect, configure, reboot and replace machines", [
+    ...underHeading("Inspect", inspectCommands()),
+    ...underHeading("Change", changeCommands()),
     ...underHeading("Maintain", [...drainCommands(), ...powerCommands()]),
     ...underHeading("In a cluster", membershipCommands()),
     ...underHeading("Outside of a cluster", lifecycleCommands()),
     ...underHeading("Registration", identityCommands()),
   ]);
+  return withShortHelp(group, {
+    commands:
+      "list show config logs diff set label drain uncordon reboot shutdown replace wipe move delete"
+        .split(" "),
+    others:
+      "cordons, power, services, locks, forced removals, installations outside of a cluster and machine identity",
+  });
 }

@@ -4,8 +4,10 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
+import { ctl } from "../../../base/shell.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { ConfirmOptions } from "../confirm.ts";
@@ -56,5 +58,11 @@ export async function runMachineLabel(
     });
     const name = (await readHostNames(state)).inText(id);
     console.log(`labels of machine ${name} ${isChanged ? "updated" : "unchanged"}`);
+    if (!(LABEL_CLUSTER in shown)) return;
+    console.error(
+      `batuta: this labels no Kubernetes Node; for that, run "${
+        ctl("machine", "set", name, "--node-label", words.join())
+      }"`,
+    );
   });
 }

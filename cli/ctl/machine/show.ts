@@ -3,7 +3,6 @@
 /** `batuta ctl machine show`: everything about one machine, on one page. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
 import { instantMs } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource } from "../../../cosi/typed.ts";
@@ -14,7 +13,7 @@ import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { OutputOptions } from "../output/formats.ts";
-import { print, timeOrNull } from "../output/print.ts";
+import { formatFields, print, timeOrNull } from "../output/print.ts";
 import { labelWords } from "../output/rows.ts";
 import { disksOf, gigabytesOf, rowOf } from "./list.ts";
 import { resolveMachine } from "./name.ts";
@@ -89,11 +88,7 @@ function formatMachine(machine: Awaited<ReturnType<typeof describe>>): string {
     ),
     "Labels": labelWords(machine.labels),
   };
-  return Object.entries(fields).flatMap(([name, values]) =>
-    values.filter(Boolean).map((value, at) =>
-      `${(at === 0 ? `${name}:` : "").padEnd(16)}${oneLine(value)}\n`
-    )
-  ).join("");
+  return formatFields(fields);
 }
 
 /** Prints a machine. */

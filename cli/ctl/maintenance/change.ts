@@ -26,12 +26,13 @@ import { confirmChanges } from "../plan/ask.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
-import { showMaintenance, showRepairs } from "./show.ts";
+import { describeMaintenance, describeRepairs } from "./show.ts";
+import { printDescription } from "../output/print.ts";
 import { readSeconds, readWait } from "../usage.ts";
 import type { OutputOptions } from "../output/formats.ts";
 
 /** The options of all maintenance commands. */
-export interface MaintenanceOptions extends ConnectOptions, ConfirmOptions, OutputOptions {
+export interface MaintenanceSettings {
   readonly for?: string;
   readonly reason?: string;
   readonly except?: readonly string[];
@@ -48,14 +49,22 @@ export interface MaintenanceOptions extends ConnectOptions, ConfirmOptions, Outp
   readonly off?: boolean;
 }
 
+/** The settings, and the options of every command. */
+export type MaintenanceOptions =
+  & MaintenanceSettings
+  & ConnectOptions
+  & ConfirmOptions
+  & OutputOptions;
+
 type Fields = Omit<Spec, "$typeName" | "$unknown">;
-type Change = (fields: Fields, options: MaintenanceOptions) => MessageInitShape<typeof Schema>;
+type Change = (fields: Fields, options: MaintenanceSettings) => MessageInitShape<typeof Schema>;
 
 function fromNow(ms: number) {
   return timestampFromMs(Date.now() + Math.round(ms));
 }
 
-const CHANGES = {
+/** How each subcommand changes the settings. */
+export const CHANGES = {
   pause: (fields, { reason = "", except = [], for: length }) => {
     const end = length === undefined
       ? {}
@@ -119,12 +128,8 @@ export async function runMaintenance(
       (fields) => CHANGES[change](fields, { ...options, except }),
       (draft) => confirmChanges(channel, [applyChange(draft)], "Let the changes start?", options),
     );
-    await (change === "repair" ? showRepairs : showMaintenance)(
-      state,
-      cluster,
-      written,
-      options.output,
-    );
+    const describe = change === "repair" ? describeRepairs : describeMaintenance;
+    printDescription(options.output, await describe(state, cluster, written));
   });
 }
 

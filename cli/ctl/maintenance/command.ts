@@ -44,7 +44,7 @@ function windowCommand(): CommandUnknownOpts {
   ]);
 }
 
-/** The subcommands `pause`, `resume`, `window`, `maintenance` and `repair`. */
+/** The subcommands `pause`, `resume` and `window`. */
 export function maintenanceCommands(): CommandUnknownOpts[] {
   return [
     onCluster("pause", "stop new rollouts, upgrades and other disruptive operations from starting")
@@ -58,6 +58,12 @@ export function maintenanceCommands(): CommandUnknownOpts[] {
       .action(run("pause")),
     onCluster("resume", "resume a paused cluster").action(run("resume")),
     windowCommand(),
+  ];
+}
+
+/** The subcommands `maintenance` and `repair`, which `show` and `set` replace. */
+export function formerMaintenanceCommands(): CommandUnknownOpts[] {
+  return [
     onCluster(
       "maintenance",
       "show the pause, maintenance windows and rollout settings of a cluster",

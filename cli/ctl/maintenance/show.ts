@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Prints the maintenance windows, pause and auto-repair status of a cluster. @module */
+/** Describes the maintenance windows, pause and auto-repair status of a cluster. @module */
 
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { State } from "../../../cosi/state/state.ts";
@@ -17,11 +17,9 @@ import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold, findOpening, printTime } from "../../../resources/maintenance/hold.ts";
 import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance/timings.ts";
-import { writeOutput } from "../../output_write.ts";
 import { createTable } from "../output/table.ts";
 import { listedNames, oneLine } from "../../../base/words.ts";
-import { formatData, print, timeOrNull } from "../output/print.ts";
-import { type Format, isData } from "../output/formats.ts";
+import { type Description, timeOrNull } from "../output/print.ts";
 
 const MAX_NAMES = 10;
 
@@ -77,13 +75,12 @@ function ruleData({ repair }: Spec) {
   };
 }
 
-/** Prints whether disruptive operations may start, and which changes are running or pending. */
-export async function showMaintenance(
+/** Whether disruptive operations may start, and which changes are running or pending. */
+export async function describeMaintenance(
   state: State,
   cluster: string,
   spec: Spec,
-  format: Format,
-): Promise<void> {
+): Promise<Description> {
   const nowMs = Date.now();
   const hold = findHold(spec, nowMs);
   const { members, nameOf } = await readMembers(state, cluster);
@@ -97,23 +94,21 @@ export async function showMaintenance(
   );
   const listed = (ids: readonly string[]): string => listedNames(ids.map(nameOf), MAX_NAMES);
   const openMs = spec.openUntil === undefined ? 0 : timestampMs(spec.openUntil);
-  if (isData(format)) {
-    const { reason = "", until, except = [] } = spec.pause ?? {};
-    return writeOutput(formatData(format, {
-      cluster,
-      disruptionsAllowed: hold === undefined,
-      reason: hold?.blocker.message ?? "",
-      pause: hold?.kind === "pause" ? { reason, until: timeOf(until), except } : null,
-      inProgress: busy,
-      pending,
-      windows: spec.windows.map((window) => windowData(window, nowMs)),
-      openUntil: timeOrNull(openMs > nowMs ? openMs : 0),
-      trialSeconds: trialMsOf(spec) / 1000,
-      controlPlaneWatchSeconds: controlPlaneWatchMsOf(spec) / 1000,
-      skippedProbes: spec.skippedProbes,
-      repair: ruleData(spec),
-    }));
-  }
+  const { reason = "", until, except = [] } = spec.pause ?? {};
+  const data = {
+    cluster,
+    disruptionsAllowed: hold === undefined,
+    reason: hold?.blocker.message ?? "",
+    pause: hold?.kind === "pause" ? { reason, until: timeOf(until), except } : null,
+    inProgress: busy,
+    pending,
+    windows: spec.windows.map((window) => windowData(window, nowMs)),
+    openUntil: timeOrNull(openMs > nowMs ? openMs : 0),
+    trialSeconds: trialMsOf(spec) / 1000,
+    controlPlaneWatchSeconds: controlPlaneWatchMsOf(spec) / 1000,
+    skippedProbes: spec.skippedProbes,
+    repair: ruleData(spec),
+  };
   const rows: (readonly [string, string])[] = [
     ["except", hold?.kind === "pause" ? listed(spec.pause?.except ?? []) : ""],
     ["in progress", listed(busy)],
@@ -125,21 +120,18 @@ export async function showMaintenance(
     ["skipped probes", spec.skippedProbes.join(", ")],
     ["auto-repair", ruleText(spec)],
   ];
-  writeOutput(
-    `cluster ${cluster}: ${hold?.blocker.message ?? "disruptive operations are allowed"}\n`,
-  );
-  for (const [name, text] of rows) {
-    if (text !== "") writeOutput(`  ${name.padEnd(22)}${oneLine(text)}\n`);
-  }
+  const lines = rows.filter(([, text]) => text !== "")
+    .map(([name, text]) => `  ${name.padEnd(22)}${oneLine(text)}\n`);
+  const verdict = hold?.blocker.message ?? "disruptive operations are allowed";
+  return { data, text: `cluster ${cluster}: ${verdict}\n${lines.join("")}` };
 }
 
-/** Prints the auto-repair settings, the unhealthy machines and past repairs. */
-export async function showRepairs(
+/** The auto-repair settings, the unhealthy machines and past repairs. */
+export async function describeRepairs(
   state: State,
   cluster: string,
   spec: Spec,
-  format: Format,
-): Promise<void> {
+): Promise<Description> {
   const status = spec.repair && await findResource(state, ClusterRepairStatus, cluster);
   const { cases = [], events = [], reason = "" } = status?.spec ?? {};
   const data = {
@@ -151,14 +143,14 @@ export async function showRepairs(
       { time: timeOf(time), machine, event: what, reason }
     )),
   };
-  print(format, data, () => `auto-repair of cluster ${cluster}: ${ruleText(spec)}\n`);
-  if (isData(format) || status === undefined) return;
+  let text = `auto-repair of cluster ${cluster}: ${ruleText(spec)}\n`;
+  if (status === undefined) return { data, text };
   const { nameOf } = await readMembers(state, cluster);
   for (const { machine, step, waiting } of cases) {
-    writeOutput(`  ${nameOf(machine)} (${step}): ${oneLine(waiting)}\n`);
+    text += `  ${nameOf(machine)} (${step}): ${oneLine(waiting)}\n`;
   }
-  if (reason !== "") writeOutput(`  ${oneLine(reason)}\n`);
-  if (events.length === 0) return;
+  if (reason !== "") text += `  ${oneLine(reason)}\n`;
+  if (events.length === 0) return { data, text };
   const rows = events.map(({ time, machine, what, reason }) => [
     time === undefined ? "" : printTime(timestampMs(time)),
     nameOf(machine),
@@ -166,5 +158,5 @@ export async function showRepairs(
     oneLine(reason),
   ]);
   const table = createTable(["TIME", "MACHINE", "EVENT", "REASON"], { bold: false });
-  writeOutput(`\n${table.render(rows)}`);
+  return { data, text: `${text}\n${table.render(rows)}` };
 }

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { oneLine } from "../../../base/words.ts";
 import { exactJson, parsePathTemplate } from "../../../lang/jsonpath.ts";
 import { writeYaml } from "../../../lang/yaml/write.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -34,6 +35,27 @@ export function formatItem(format: DataFormat, data: unknown): string {
 /** Prints the data, or the text if the format is for people. */
 export function print(format: Format, data: unknown, text: () => string): void {
   writeOutput(isData(format) ? formatData(format, data) : text());
+}
+
+/** A result both for programs and for people. */
+export interface Description {
+  readonly data: object;
+  readonly text: string;
+}
+
+/** Prints a description in the form that the format asks for. */
+export function printDescription(format: Format, { data, text }: Description): void {
+  print(format, data, () => text);
+}
+
+/** Aligns named values, one on each line, and leaves out the empty ones. */
+export function formatFields(fields: Readonly<Record<string, readonly string[]>>): string {
+  const width = Math.max(...Object.keys(fields).map(({ length }) => length)) + 3;
+  return Object.entries(fields).flatMap(([name, values]) =>
+    values.filter(Boolean).map((value, at) =>
+      `${(at === 0 ? `${name}:` : "").padEnd(width)}${oneLine(value)}\n`
+    )
+  ).join("");
 }
 
 /** A time in RFC 3339, to the second; `null` for 0. */

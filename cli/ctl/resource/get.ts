@@ -47,6 +47,9 @@ export async function runGet(
   const selection = readSelection(selector);
   await withState(options, async (state) => {
     const definition = await resolveType(state, word);
+    if (definition.type.startsWith("RedactedClusterMachineConfigs.")) {
+      console.error('batuta: this type stays empty; run "batuta ctl machine config MACHINE"');
+    }
     const namespace = options.namespace ?? definition.namespace;
     const isTable = options.output === "table" || options.output === "wide";
     const columns = isTable

@@ -7,6 +7,17 @@ import { collect } from "../../repeated_option.ts";
 import { commandGroup, listCommand, serverCommand } from "../options.ts";
 import { outputOption } from "../output/formats.ts";
 
+/** How to use a token. */
+export const API_EXAMPLE = `
+Call the JSON API with a token:
+  batuta ctl serviceaccount create ci --role Reader --no-key
+  TOKEN=$(batuta ctl serviceaccount token create ci)
+  curl -H "Authorization: Bearer $TOKEN" https://SERVER/api/v1/resources/clusters
+
+/api/v1/openapi.json lists the routes. The npm package exports a TypeScript client
+as "batuta/client". With a private CA, pass --cacert FILE to curl, and set
+NODE_EXTRA_CA_CERTS=FILE for Node.js.`;
+
 /** The command `token`. */
 export function tokenCommand(): CommandUnknownOpts {
   const load = () => import("./token.ts");
@@ -18,6 +29,7 @@ export function tokenCommand(): CommandUnknownOpts {
       .option("--cluster <names>", "limit the token to these clusters; repeatable", collect)
       .option("--description <text>", "what the token is for")
       .addOption(outputOption("text"))
+      .addHelpText("after", API_EXAMPLE)
       .action(async (account, options) => (await load()).runCreate(account, options)),
     listCommand("list tokens with their limits, expiry and last use")
       .argument("[account]", "service account name")

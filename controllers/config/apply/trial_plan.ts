@@ -56,11 +56,11 @@ export function trialFailure({ lengthMs, step }: ConfigTrial): string {
   if (step === TrialStep.UNRESOLVED) {
     return "The machine could not resolve host names with this configuration and rolled it back " +
       `after ${printDuration(lengthMs / 1000)}: fix or remove the patch that changes its ` +
-      'nameservers or routes, or run "batuta ctl cluster maintenance --skip-probes dns" and edit the patch';
+      'nameservers or routes, or run "batuta ctl cluster set CLUSTER --skip-probes dns" and edit the patch';
   }
   return "The machine was unreachable with this configuration and rolled it back after " +
     `${printDuration(lengthMs / 1000)}: fix or remove the patch that changes its network, ` +
-    'or raise the try mode timeout with "batuta ctl cluster maintenance --trial"';
+    'or raise the try mode timeout with "batuta ctl cluster set CLUSTER --trial"';
 }
 
 /** Whether the tried configuration has had time to take effect. */

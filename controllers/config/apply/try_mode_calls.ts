@@ -12,7 +12,7 @@ export const TRIAL_CALL_MS = 3_000;
 
 const TRY_MODE_NEEDS_REBOOT =
   "The change needs a reboot, so its network settings cannot be tested in try mode; " +
-  'split it into two patches, or run "batuta ctl cluster maintenance --trial 0" and edit the patch: ';
+  'split it into two patches, or run "batuta ctl cluster set CLUSTER --trial 0" and edit the patch: ';
 
 /** Sends the configuration. Returns the fields to store if the machine rejects it. */
 export async function applyInTryMode(

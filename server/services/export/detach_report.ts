@@ -44,7 +44,7 @@ function* findInCluster(state: StateView, { metadata, spec }: Resource<typeof Cl
   if (usesBalancer(metadata)) {
     yield blocker(
       "the control plane endpoint is the server's load balancer: set up a VIP or a DNS name, and " +
-        `run "${sh`batuta ctl cluster endpoint ${id} URL`}"`,
+        `run "${sh`batuta ctl cluster set ${id} --control-plane-endpoint URL`}"`,
     );
   }
   if (spec.features?.enableWorkloadProxy) {

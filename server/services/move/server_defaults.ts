@@ -44,6 +44,6 @@ export function* compareDefaults(
   const kept = sourcesOf({ metadata: pinned });
   const offered = sourcesOf(listResources(state, FeaturesConfig)[0]);
   if (kept && offered && !isSameSources(kept, offered)) {
-    yield `the cluster keeps its image sources until you run "${sh`batuta ctl cluster images ${name} --update`}" on the target`;
+    yield `the cluster keeps its image sources until you run "${sh`batuta ctl cluster set ${name} --update-images`}" on the target`;
   }
 }

@@ -51,7 +51,7 @@ function* findInCluster(
   if (isTunnelUrl(endpointOf(state, id)) && controlPlanes.length === 1 && nodes.length > 1) {
     yield blocker(
       "the workers reach the only control plane through the server's load balancer, and would lose it " +
-        `during the move: run "${sh`batuta ctl cluster endpoint ${id}`} https://CONTROL_PLANE:6443"`,
+        `during the move: run "${sh`batuta ctl cluster set ${id} --control-plane-endpoint`} https://CONTROL_PLANE:6443"`,
     );
   }
   for (const { metadata } of resourcesOf(state, id).slice(1)) {

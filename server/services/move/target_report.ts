@@ -46,7 +46,7 @@ function* findPortClash(
     Number(spec.bindPort) === port
   );
   if (holder !== undefined) {
-    yield `${what}, which cluster "${holder.metadata.id}" has on the target: set up a VIP or a DNS name, and run "${sh`batuta ctl cluster endpoint ${name} URL`}"`;
+    yield `${what}, which cluster "${holder.metadata.id}" has on the target: set up a VIP or a DNS name, and run "${sh`batuta ctl cluster set ${name} --control-plane-endpoint URL`}"`;
   } else if (!(port >= portRange.first && port <= portRange.last)) {
     yield `${what}: add it to loadBalancer.portRange on the target`;
   }

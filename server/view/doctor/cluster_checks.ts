@@ -95,7 +95,9 @@ export function checkProtection(
   const findings: Finding[] = [];
   if (!isProtected(metadata, policy)) {
     const reason = DoctorReason.DeletionProtectionOff("it has no deletion protection");
-    findings.push(changeOf(cluster, reason, [sh`batuta ctl cluster protect ${id}`]));
+    findings.push(
+      changeOf(cluster, reason, [sh`batuta ctl cluster set ${id} --deletion-protection on`]),
+    );
   }
   const budget = disruptionBudgetOf(settingsOf(metadata), policy, false);
   if (budget.isDefault && !isLimited(budget)) {

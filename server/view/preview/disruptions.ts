@@ -86,7 +86,7 @@ export async function predictDisruptions(
 type Words = Omit<Effect, "ref">;
 
 function command(cluster: string, option: string): string {
-  return `"${sh`batuta ctl cluster disruptions ${cluster}`} ${option}"`;
+  return `"${sh`batuta ctl cluster set ${cluster}`} ${option}"`;
 }
 
 function describeTotal(state: StateView, cluster: string, effects: readonly Effect[]): Words[] {

@@ -135,7 +135,9 @@ export async function drainSteps({ ui, page, cluster, t }: Fixture): Promise<voi
 export async function statusSteps({ ui, page, t }: Fixture): Promise<void> {
   await t.step("a finding of the doctor disappears when it is fixed", async () => {
     await go(page, "/doctor");
-    const finding = page.getByRole("listitem").filter({ hasText: "cluster protect two" });
+    const finding = page.getByRole("listitem").filter({
+      hasText: "cluster set two --deletion-protection on",
+    });
     await finding.waitFor();
     await inspect(page, "doctor");
     await finding.getByRole("link", { name: "two", exact: true }).click();

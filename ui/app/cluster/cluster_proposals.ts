@@ -104,7 +104,7 @@ export function clusterLabelling(
 export function clusterChannel(ids: readonly string[], delay: string | undefined): Proposal {
   const [channelKey, delayKey] = [SETTINGS.releaseChannel.key, SETTINGS.releaseDelayMs.key];
   const set = delay === undefined ? {} : { [channelKey]: PATCH_CHANNEL, [delayKey]: delay };
-  const words = delay === undefined ? ["none"] : [PATCH_CHANNEL, "--delay", delay];
+  const words = delay === undefined ? ["none"] : [PATCH_CHANNEL, "--channel-delay", delay];
   const note = delay === undefined
     ? "No upgrade starts automatically. An upgrade that has started continues."
     : `Each patch release is installed ${delay} after the server first offers it, which ` +
@@ -114,7 +114,7 @@ export function clusterChannel(ids: readonly string[], delay: string | undefined
     plan: async (api) => ({
       ...await planMetadata(api, ids, "annotations", set, [channelKey, delayKey]),
       notes: [note],
-      command: ids.map((id) => ctl("cluster", "channel", id, ...words)).join("\n"),
+      command: ids.map((id) => ctl("cluster", "set", id, "--channel", ...words)).join("\n"),
     }),
   };
 }

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The everyday tasks that the help of `ctl` names. `docs/start/everyday-tasks.md` has them too. @module */
+
+import type { Example } from "./help.ts";
+
+/** Each task, and its command. */
+export const EVERYDAY_TASKS: readonly Example[] = [
+  ["static IP", "machine set MACHINE --static-ip 192.0.2.21/24 --gateway 192.0.2.1"],
+  ["VIP", "cluster set CLUSTER --vip 192.0.2.10"],
+  ["host name", "machine set MACHINE --hostname db-1"],
+  ["node label or taint", "machine set MACHINE --node-label k=v --node-taint k=v:NoSchedule"],
+  ["extensions", "cluster set CLUSTER --set workers --extension iscsi-tools"],
+  ["Cilium instead of Flannel", "cluster set CLUSTER --cni cilium.yaml"],
+  ["machine configuration", "machine config MACHINE"],
+  ["add a worker", "cluster scale CLUSTER --add MACHINE"],
+  ["replace a dead machine", "machine replace MACHINE --with SPARE"],
+  ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
+  ["why a node is not ready", "explain MACHINE"],
+  ["restore etcd", "backup restore CLUSTER latest"],
+  ["read access", "user create EMAIL --role Reader"],
+  ["API token for curl", "serviceaccount token create ACCOUNT"],
+];
+
+/** How to get the manifests of Cilium. Talos lets no pod load kernel modules or mount cgroups. */
+export const CILIUM_EXAMPLE = `
+Cilium instead of Flannel:
+  helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system \\
+    --set ipam.mode=kubernetes,hubble.tls.auto.method=cronJob \\
+    --set cgroup.autoMount.enabled=false,cgroup.hostRoot=/sys/fs/cgroup \\
+    --set 'securityContext.capabilities.cleanCiliumState={NET_ADMIN,SYS_ADMIN,SYS_RESOURCE}' \\
+    --set 'securityContext.capabilities.ciliumAgent={CHOWN,KILL,NET_ADMIN,NET_RAW,IPC_LOCK,SYS_ADMIN,SYS_RESOURCE,DAC_OVERRIDE,FOWNER,SETGID,SETUID}' \\
+    > cilium.yaml
+  batuta ctl cluster set CLUSTER --cni cilium.yaml`;

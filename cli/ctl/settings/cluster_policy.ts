@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The options of `cluster set` that change the Cluster itself, or its ClusterMaintenance. @module */
+
+import { create, equals } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
+import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { formatSources, isSameSources } from "../../../resources/cluster/image_sources.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { usageError } from "../../usage.ts";
+import { readChannel, withChannel } from "../cluster/channel.ts";
+import { readContract } from "../cluster/contract.ts";
+import { type DisruptionOptions, withDisruptions } from "../cluster/disruptions.ts";
+import { readEndpoint } from "../cluster/endpoint.ts";
+import { readSources } from "../cluster/images.ts";
+import { CHANGES, type MaintenanceSettings } from "../maintenance/change.ts";
+import { applyChange } from "../plan/change_set.ts";
+
+/** The options that are stored in these two resources. */
+export interface PolicyOptions extends DisruptionOptions, MaintenanceSettings {
+  readonly controlPlaneEndpoint?: string;
+  readonly channel?: string;
+  readonly channelDelay?: string;
+  readonly contract?: string;
+  readonly updateImages?: boolean;
+  readonly deletionProtection?: string;
+  readonly repairAfter?: string;
+}
+
+/** The URL of the server's load balancer for a cluster. */
+export async function readBalancer(state: State, id: string): Promise<string> {
+  const url = (await findResource(state, LoadBalancerConfig, id))?.spec.siderolinkEndpoint;
+  if (url !== undefined) return url;
+  throw new CodedError("unavailable", `Cluster "${id}" is being created or deleted`);
+}
+
+function readSwitch(option: string, text: string): boolean {
+  if (/^\s*(?:on|true|yes)\s*$/i.test(text)) return true;
+  if (/^\s*(?:off|false|no)\s*$/i.test(text)) return false;
+  throw usageError(`${option} must be "on" or "off": got "${text}"`);
+}
+
+/** The change of the Cluster's annotations, if there is one. */
+export async function clusterChanges(
+  state: State,
+  { metadata, spec }: Resource<typeof Cluster>,
+  options: PolicyOptions,
+): Promise<Change[]> {
+  const { controlPlaneEndpoint: url, contract, deletionProtection } = options;
+  let annotations = withDisruptions(metadata.annotations, options);
+  if (url !== undefined) {
+    const balancer = await readBalancer(state, metadata.id);
+    const target = /^\s*server\s*$/i.test(url) ? balancer : readEndpoint(url);
+    annotations = { ...withEndpoint(annotations, balancer, target) };
+  }
+  const [channel, delay] = readChannel(options.channel, options.channelDelay, "--channel-delay");
+  if (channel !== undefined) annotations = withChannel(annotations, channel, delay);
+  if (contract !== undefined) {
+    annotations[SETTINGS.contract.key] = readContract("--contract", contract);
+  }
+  if (deletionProtection !== undefined) {
+    const isOn = readSwitch("--deletion-protection", deletionProtection);
+    annotations[SETTINGS.deletionProtection.key] = String(isOn);
+  }
+  if (options.updateImages) {
+    const { pinned, offered } = await readSources(state, metadata.id);
+    if (!isSameSources(pinned, offered)) {
+      annotations[ANNOTATION_IMAGE_SOURCES] = formatSources(offered);
+    }
+  }
+  if (sameRecord(annotations, metadata.annotations)) return [];
+  return [applyChange(draftOf(Cluster, metadata, { spec, annotations }))];
+}
+
+/** The change of the rollout and auto-repair settings, if there is one. */
+export async function maintenanceChanges(
+  state: State,
+  id: string,
+  options: PolicyOptions,
+): Promise<Change[]> {
+  const { repairAfter, replaceAfter, rebootOnly, outsideWindows } = options;
+  const off = /^\s*(?:off|none)\s*$/i.test(repairAfter ?? "");
+  if ((off || repairAfter === undefined) && (replaceAfter || rebootOnly || outsideWindows)) {
+    throw usageError(
+      "the auto-repair options also need --repair-after, such as --repair-after 10m",
+    );
+  }
+  const { schema } = ClusterMaintenance;
+  const stored = await findResource(state, ClusterMaintenance, id);
+  const before = stored?.spec ?? create(schema);
+  const { $typeName: _, ...fields } = before;
+  const repair = off ? { off } : repairAfter === undefined ? {} : { after: repairAfter.trim() };
+  const spec = create(
+    schema,
+    CHANGES.repair(CHANGES.maintenance(fields, options), { ...options, ...repair }),
+  );
+  if (equals(schema, before, spec)) return [];
+  const metadata = stored?.metadata ?? newMetadata(ClusterMaintenance, id);
+  return [applyChange(draftOf(ClusterMaintenance, metadata, { spec }))];
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl cluster show`: the settings that `cluster set` changes, on one page. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { codeOf } from "../../../base/errors.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { findResource } from "../../../cosi/typed.ts";
+import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { targetOf } from "../../../templates/ids.ts";
+import { describeChannel } from "../cluster/channel.ts";
+import { describeContract } from "../cluster/contract.ts";
+import { describeDisruptions } from "../cluster/disruptions.ts";
+import { describeImages } from "../cluster/images.ts";
+import { getCluster, readCluster } from "../cluster/list.ts";
+import { listSets } from "../cluster/sets.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { readHostNames } from "../machine/name.ts";
+import { describeMaintenance, describeRepairs } from "../maintenance/show.ts";
+import type { OutputOptions } from "../output/formats.ts";
+import { type Description, formatFields, print } from "../output/print.ts";
+import { readBalancer } from "./cluster_policy.ts";
+import { controlPlanesOf } from "./cluster_set.ts";
+import { readLists } from "./extensions.ts";
+import { readClusterScope } from "./scope.ts";
+import { vipOf } from "./vip.ts";
+
+/** A Reader may not see patches. */
+function unlessDenied(error: unknown): undefined {
+  if (codeOf(error) !== "permissionDenied") throw error;
+}
+
+async function describeBasics(state: State, id: string): Promise<Description> {
+  const [{ metadata, spec }, balancer, policy, lists, sets, names, scope] = await Promise.all([
+    readCluster(state, id),
+    readBalancer(state, id),
+    findResource(state, RiskPolicy, RISK_POLICY_ID),
+    readLists(state, id),
+    listSets(state, id),
+    readHostNames(state),
+    readClusterScope(state, id).catch(unlessDenied),
+  ]);
+  const data = {
+    talos: spec.talosVersion,
+    kubernetes: spec.kubernetesVersion,
+    ...addressOf(metadata.annotations, balancer),
+    loadBalancer: balancer,
+    vip: (scope && vipOf(controlPlanesOf(scope, sets))) ?? "",
+    deletionProtection: settingsOf(metadata).deletionProtection ??
+      policy?.spec.deletionProtection ?? false,
+    extensions: lists.map(({ metadata, spec }) => (
+      { target: targetOf(metadata.labels), extensions: spec.extensions }
+    )),
+    patches: scope?.patches.map(({ metadata }) => metadata.id) ?? null,
+  };
+  const text = formatFields({
+    "Talos": [data.talos],
+    "Kubernetes": [data.kubernetes],
+    "Endpoint": [
+      data.endpoint + (data.endpoint === balancer ? " (the server's load balancer)" : ""),
+    ],
+    "Former endpoints": data.formerEndpoints,
+    "Token issuer": [data.issuer],
+    "VIP": [data.vip],
+    "Deletion protection": [data.deletionProtection ? "on" : "off"],
+    "Extensions": data.extensions.map(({ target, extensions }) =>
+      `${names.inText(target)}: ${extensions.join(", ") || "none"}`
+    ),
+    "Config patches": data.patches ?? [],
+  });
+  return { data, text };
+}
+
+/** Prints the settings of a cluster. */
+export async function runClusterShow(
+  word: string | undefined,
+  options: ConnectOptions & OutputOptions,
+): Promise<void> {
+  await withState(options, async (state) => {
+    const id = await getCluster(state, word);
+    const rules = (await findResource(state, ClusterMaintenance, id))?.spec ??
+      create(ClusterMaintenance.schema);
+    const section = async (key: string, heading: string, described: Promise<Description>) => (
+      { key, heading, ...await described }
+    );
+    const [basics, ...sections] = await Promise.all([
+      describeBasics(state, id),
+      section("channel", "Upgrades", describeChannel(state, id)),
+      section("contract", "Version contract", describeContract(state, id)),
+      section("images", "Images", describeImages(state, id)),
+      section("disruptions", "Disruptions", describeDisruptions(state, id)),
+      section("maintenance", "Maintenance", describeMaintenance(state, id, rules)),
+      section("repair", "Auto-repair", describeRepairs(state, id, rules)),
+    ]);
+    const parts = Object.fromEntries(sections.map(({ key, data }) => [key, data]));
+    print(options.output, { cluster: id, ...basics.data, ...parts }, () =>
+      basics.text +
+      sections.map(({ heading, text }) => `\n${heading}:\n${text.replace(/^(?=.)/gm, "  ")}`)
+        .join(""));
+  });
+}

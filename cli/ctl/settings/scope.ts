@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The machines that a `set` command changes, and the patches in which it keeps their settings. @module */
+
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import type { Metadata, Resource } from "../../../cosi/resource.ts";
+import type { RawResource } from "../../../cosi/state/raw_resource.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { draftOf, findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import {
+  joinDocuments,
+  PATCH_LAYOUT,
+  writeYaml,
+  type YamlValue,
+} from "../../../lang/yaml/write.ts";
+import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_DISABLED,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { pick } from "../../../templates/merge.ts";
+import type { Pairs, PatchItem } from "../../../templates/model.ts";
+import { resolveMachine } from "../machine/name.ts";
+import { textOfPatch } from "../patch/read.ts";
+import { applyChange, deleteChange } from "../plan/change_set.ts";
+import { creationOf } from "../plan/review.ts";
+
+/** The highest weight that users are likely to leave free, so that a setting takes effect. */
+const WEIGHT = 900;
+
+/** A machine, and the labels of its MachineSetNode; none if it is in no cluster. */
+export interface Member extends Resource<typeof MachineStatus> {
+  readonly place: Pairs;
+}
+
+/** A config patch and its text. */
+export interface Patch {
+  readonly metadata: Metadata;
+  readonly text: string;
+}
+
+/** A cluster, a machine set or one machine. */
+export interface Scope {
+  /** The labels that give a patch this scope. */
+  readonly labels: Pairs;
+  readonly members: readonly Member[];
+  /** Those of the whole cluster, and those that follow a single machine into any cluster. */
+  readonly patches: readonly Patch[];
+}
+
+/** Whether a resource with these labels applies to a machine. */
+export function selects(labels: Pairs, { metadata: { id }, place }: Member): boolean {
+  const machine = labels[LABEL_MACHINE] ?? labels[LABEL_CLUSTER_MACHINE];
+  if (machine !== undefined) return machine.toLowerCase() === id;
+  return [undefined, place[LABEL_MACHINE_SET]].includes(labels[LABEL_MACHINE_SET]);
+}
+
+/** The name of a machine for a message. */
+export function nameOf({ metadata, spec }: Resource<typeof MachineStatus>): string {
+  return spec.network?.hostname || metadata.id;
+}
+
+async function readPatches(state: State, labels: Pairs): Promise<Patch[]> {
+  const patches = await state.list(ConfigPatch, selectionOf(labels)).catch((error) => {
+    // A role on one cluster cannot read the patches that belong to no cluster.
+    if (codeOf(error) !== "permissionDenied" || !(LABEL_MACHINE in labels)) throw error;
+    return [] as RawResource[];
+  });
+  return patches.filter(({ metadata }) => metadata.phase === "running")
+    .map((patch) => ({ metadata: patch.metadata, text: textOfPatch(patch) }));
+}
+
+/** Reads the scope of a whole cluster. */
+export async function readClusterScope(state: State, cluster: string): Promise<Scope> {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  const [nodes, machines, patches] = await Promise.all([
+    findResources(state, MachineSetNode, selectionOf(labels)),
+    findResources(state, MachineStatus),
+    readPatches(state, labels),
+  ]);
+  const places = new Map(nodes.map(({ metadata }) => [metadata.id, metadata.labels]));
+  const members = machines.flatMap((machine) => {
+    const place = places.get(machine.metadata.id);
+    return place === undefined ? [] : [{ ...machine, place }];
+  });
+  return { labels, members, patches };
+}
+
+/** Narrows the scope of a cluster to a machine set. */
+export function withinSet(cluster: Scope, set: string): Scope {
+  const labels = { ...cluster.labels, [LABEL_MACHINE_SET]: set };
+  return { ...cluster, labels, members: cluster.members.filter((each) => selects(labels, each)) };
+}
+
+/** Reads the scope of a machine: within its cluster if it has one, so that an export has its patches. */
+export async function readMachineScope(state: State, word: string): Promise<[Scope, Member]> {
+  const id = await resolveMachine(state, word);
+  const status = await findResource(state, MachineStatus, id);
+  if (status === undefined) {
+    throw new CodedError(
+      "notFound",
+      `Cannot find machine "${word}": it has not joined this server`,
+    );
+  }
+  const place = (await findResource(state, MachineSetNode, id))?.metadata.labels ?? {};
+  const [member, cluster] = [{ ...status, place }, place[LABEL_CLUSTER]];
+  const anywhere = { [LABEL_MACHINE]: id };
+  const patches = await readPatches(state, anywhere);
+  if (cluster === undefined) return [{ labels: anywhere, members: [member], patches }, member];
+  patches.push(...await readPatches(state, { [LABEL_CLUSTER]: cluster }));
+  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CLUSTER_MACHINE]: id };
+  return [{ labels, members: [member], patches }, member];
+}
+
+/** The ID that `patch create` would choose, and that of a machine before it joined its cluster. */
+function idsOf({ labels }: Pick<Scope, "labels">, name: string): [string, ...string[]] {
+  const idOf = (target = "") => `${WEIGHT}-${name}-${target}`;
+  const [cluster, machine] = [labels[LABEL_CLUSTER], labels[LABEL_CLUSTER_MACHINE]];
+  if (machine !== undefined) return [idOf(`${cluster}-${machine}`), idOf(machine)];
+  return [idOf(labels[LABEL_MACHINE] ?? labels[LABEL_MACHINE_SET] ?? cluster)];
+}
+
+/** The patch of a setting, for the template of a new cluster. */
+export function patchItemOf(labels: Pairs, name: string, inline: string): PatchItem {
+  return { name, idOverride: idsOf({ labels }, name)[0], inline };
+}
+
+/** The patch in which a scope has a setting. */
+export function findOwnPatch(scope: Scope, name: string): Patch | undefined {
+  return idsOf(scope, name)
+    .flatMap((id) => scope.patches.filter(({ metadata }) => metadata.id === id))[0];
+}
+
+/** The enabled patches that apply to a machine of the scope, except for the scope's own `name`. */
+export function otherPatches(scope: Scope, name: string): Patch[] {
+  return scope.patches.filter(({ metadata: { id, labels } }) =>
+    !idsOf(scope, name).includes(id) && !(LABEL_DISABLED in labels) &&
+    scope.members.some((member) => selects(labels, member))
+  );
+}
+
+/** The error for a setting that is in a patch which the command does not manage. */
+export function setElsewhere(action: string, { metadata: { id } }: Patch): CodedError {
+  return new CodedError(
+    "failedPrecondition",
+    `Cannot ${action}: config patch "${id}" has this setting; change it with "batuta ctl patch edit"`,
+  );
+}
+
+/** The text of a patch. */
+export function patchText(...documents: readonly YamlValue[]): string {
+  return joinDocuments(documents.map((document) => writeYaml(document, PATCH_LAYOUT)));
+}
+
+/** The changes that give the scope's patch of this name a text, or delete the patch. */
+export function writePatch(scope: Scope, name: string, data: string | undefined): Change[] {
+  const ids = idsOf(scope, name);
+  const stored = scope.patches.map(({ metadata }) => metadata).filter(({ id }) => ids.includes(id));
+  if (data === undefined) return stored.map(deleteChange);
+  const [id] = ids;
+  const own = stored.find((metadata) => metadata.id === id);
+  const write = own === undefined
+    ? creationOf(ConfigPatch, id, { spec: { data }, labels: scope.labels, annotations: { name } })
+    : applyChange(draftOf(ConfigPatch, own, {
+      spec: { data },
+      labels: pick(own.labels, (key) => key !== LABEL_DISABLED),
+    }));
+  return [write, ...stored.filter((metadata) => metadata !== own).map(deleteChange)];
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { create, fromBinary } from "@bufbuild/protobuf";
+import { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { newMetadata } from "../../../cosi/typed.ts";
+import { parseValues } from "../../../lang/yaml/value.ts";
+import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import type { Pairs } from "../../../templates/model.ts";
+import { cniChanges } from "./cni.ts";
+import { editExtensions, type List, offeredNames } from "./extensions.ts";
+import { networkChanges, type NetworkOptions } from "./machine_network.ts";
+import { nodeMetadataChanges } from "./node_metadata.ts";
+import { type Member, type Patch, type Scope, withinSet } from "./scope.ts";
+import { vipChanges } from "./vip.ts";
+
+const OF_CLUSTER = { [LABEL_CLUSTER]: "c" };
+const OF_WORKERS = { ...OF_CLUSTER, [LABEL_MACHINE_SET]: "c-workers" };
+const OF_MACHINE = { ...OF_CLUSTER, [LABEL_CLUSTER_MACHINE]: "m" };
+
+function memberOf(id: string, set: string, hostname = "talos-a", links = ["eth0"]): Member {
+  const network = {
+    hostname,
+    addresses: ["192.0.2.5/24"],
+    defaultGateways: ["192.0.2.1"],
+    networkLinks: links.map((linuxName) => ({ linuxName, linkUp: true })),
+  };
+  const schematic = { extensions: ["siderolabs/i915"] };
+  return {
+    metadata: newMetadata(MachineStatus, id),
+    spec: create(MachineStatus.schema, { network, schematic }),
+    place: { ...OF_CLUSTER, [LABEL_MACHINE_SET]: set },
+  };
+}
+
+const WORKER = memberOf("m", "c-workers");
+const PLANE = memberOf("p", "c-control-planes");
+
+function patchOf(id: string, labels: Pairs, text: string): Patch {
+  return { metadata: { ...newMetadata(ConfigPatch, id), labels }, text };
+}
+
+function machineScope(...patches: Patch[]): Scope {
+  return { labels: OF_MACHINE, members: [WORKER], patches };
+}
+
+function clusterScope(...patches: Patch[]): Scope {
+  return { labels: OF_CLUSTER, members: [WORKER, PLANE], patches };
+}
+
+/** The content of each written resource by ID; `null` for a deletion. */
+function written(changes: readonly Change[]): Record<string, unknown> {
+  return Object.fromEntries(changes.map(({ operation, ref, resource }) => {
+    if (operation === Operation.DELETE) return [ref?.id, null];
+    const { metadata, protoSpec } = RawResource.fromWire(resource);
+    return [
+      metadata.id,
+      metadata.type === ConfigPatch.type
+        ? structuredClone(parseValues(fromBinary(ConfigPatch.schema, protoSpec).data)[0])
+        : fromBinary(ExtensionsConfiguration.schema, protoSpec).extensions,
+    ];
+  }));
+}
+
+function network(options: NetworkOptions, scope = machineScope(), member = WORKER) {
+  return written(networkChanges(scope, member, options));
+}
+
+Deno.test("a static IP keeps the present subnet, gateway and interface", () => {
+  const routes = [{ network: "0.0.0.0/0", gateway: "192.0.2.1" }];
+  const interfaces = [{ interface: "eth0", dhcp: false, addresses: ["192.0.2.21/24"], routes }];
+  deepStrictEqual(network({ staticIp: [" 192.0.2.21 "] }), {
+    "900-static-ip-eth0-c-m": { machine: { network: { interfaces } } },
+  });
+});
+
+Deno.test("a static IP that would cut the machine off, or add to another one, is refused", () => {
+  const staticIp = ["198.51.100.2/24"];
+  throws(() => network({ staticIp }), /pass --gateway/);
+  throws(() => network({ staticIp, gateway: ["192.0.2.1"] }), /is outside of/);
+  throws(() => network({ staticIp: ["192.0.2.1"] }), /is the gateway/);
+  const twoLinks = memberOf("m", "c-workers", "talos-a", ["eth0", "eth1"]);
+  throws(() => network({ staticIp }, machineScope(), twoLinks), /pass --interface/);
+  const own = patchOf("own", OF_MACHINE, "{kind: LinkConfig, name: eth0, addresses: []}");
+  throws(() => network({ staticIp: ["192.0.2.21"] }, machineScope(own)), /patch "own" has/);
+});
+
+Deno.test("a machine that leaves DHCP keeps the host name of its lease", () => {
+  const named = memberOf("m", "c-workers", "db-1");
+  deepStrictEqual(
+    network({ staticIp: ["192.0.2.21"] }, machineScope(), named)["900-hostname-c-m"],
+    { machine: { network: { hostname: "db-1" } } },
+  );
+});
+
+Deno.test("a setting from before the machine joined moves into its cluster", () => {
+  const early = patchOf("900-hostname-m", { [LABEL_MACHINE]: "m" }, "{}");
+  deepStrictEqual(network({ hostname: "DB-2" }, machineScope(early)), {
+    "900-hostname-c-m": { machine: { network: { hostname: "db-2" } } },
+    "900-hostname-m": null,
+  });
+  deepStrictEqual(network({ hostname: "none" }, machineScope(early)), { "900-hostname-m": null });
+  throws(() => network({ hostname: "db_2" }), /must be a DNS name/);
+});
+
+Deno.test("labels and taints are edited one by one, and the last removal deletes the patch", () => {
+  const scope = machineScope(
+    patchOf("900-node-labels-c-m", OF_MACHINE, "machine: {nodeLabels: {a: b, old: x}}"),
+    patchOf("900-node-taints-c-m", OF_MACHINE, "machine: {nodeTaints: {t: NoSchedule}}"),
+    patchOf("rack", OF_WORKERS, "machine: {nodeLabels: {rack: r1}}"),
+  );
+  const edit = (nodeLabel: string[], nodeTaint: string[] = []) =>
+    written(nodeMetadataChanges(scope, { nodeLabel, nodeTaint }));
+  deepStrictEqual(edit(["n=1,old-"], ["t:NoSchedule-"]), {
+    "900-node-labels-c-m": { machine: { nodeLabels: { a: "b", n: "1" } } },
+    "900-node-taints-c-m": null,
+  });
+  deepStrictEqual(edit([], ["t-", "a-b=c-d:noexecute"]), {
+    "900-node-taints-c-m": { machine: { nodeTaints: { "a-b": "c-d:NoExecute" } } },
+  });
+  throws(() => edit(["rack-"]), /patch "rack" has/);
+  throws(() => edit(["absent-"]), /no config patch sets it/);
+  throws(() => edit([], ["gpu=yes"]), /with one of the effects/);
+});
+
+Deno.test("a VIP is neither a machine's address nor removed while it is the endpoint", () => {
+  const own = patchOf("900-vip-c-control-planes", OF_CLUSTER, "name: 192.0.2.10");
+  const set = (vip: string, endpoint?: string, talos = "1.13.9") =>
+    written(
+      vipChanges(withinSet(clusterScope(own), "c-control-planes"), { talos, endpoint }, { vip }),
+    );
+  deepStrictEqual(set("192.0.2.11")[own.metadata.id], {
+    apiVersion: "v1alpha1",
+    kind: "Layer2VIPConfig",
+    name: "192.0.2.11",
+    link: "eth0",
+  });
+  deepStrictEqual(set("none"), { [own.metadata.id]: null });
+  throws(() => set("none", "https://192.0.2.10:6443"), /is the control plane endpoint/);
+  throws(() => set("192.0.2.5"), /has this address/);
+  throws(() => set("192.0.2.11", undefined, "1.11.5"), /needs Talos 1.12/);
+});
+
+Deno.test("the return to Flannel is refused while another patch turns it off", () => {
+  const other = patchOf("mine", OF_CLUSTER, "cluster: {network: {cni: {name: none}}}");
+  throws(() => cniChanges(clusterScope(other), [], { hasFlannel: true }), /patch "mine" has/);
+});
+
+function listOf(id: string, labels: Pairs, ...extensions: string[]): List {
+  const type = ExtensionsConfiguration;
+  return {
+    metadata: { ...newMetadata(type, id), labels },
+    spec: create(type.schema, { extensions }),
+  };
+}
+
+Deno.test("an extension reaches every machine of the scope, which keeps its others", () => {
+  const add = (scope: Scope, ...lists: List[]) =>
+    written(editExtensions(scope, lists, { added: ["siderolabs/zfs"], removed: [] }));
+  deepStrictEqual(add(clusterScope(), listOf("own", OF_WORKERS, "btrfs")), {
+    "schematic-c": ["siderolabs/i915", "siderolabs/zfs"],
+    "own": ["btrfs", "siderolabs/zfs"],
+  });
+  deepStrictEqual(add(machineScope(), listOf("all", OF_CLUSTER, "btrfs", "zfs")), {
+    "schematic-m": ["btrfs", "zfs"],
+  });
+  const remove = (name: string) =>
+    written(
+      editExtensions(withinSet(clusterScope(), "c-workers"), [], { added: [], removed: [name] }),
+    );
+  deepStrictEqual(remove("i915"), { "schematic-c-workers": [] });
+  throws(() => remove("zfs"), /the machines have siderolabs\/i915/);
+});
+
+Deno.test("an extension that the factory lacks is refused, with the nearest name", () => {
+  const offered = ["siderolabs/iscsi-tools"];
+  strictEqual(offeredNames([" ISCSI-tools"], offered, "1.13.9").join(), offered.join());
+  throws(() => offeredNames(["siderolabs/iscsi-tool"], offered, "1.13.9"), /mean "iscsi-tools"/);
+});
