@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIpkBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJIuUBCgtNYWNoaW5lU2xvdBIPCgdtYWNoaW5lGAEgASgJEhAKCHdhc193ZWxsGAIgASgIEikKBXNpbmNlGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZudW1iZXIYBCABKAQSDwoHcHVycG9zZRgFIAEoCRIRCgl0b2xlcmF0ZWQYBiADKAkSEQoJaXNfY2FuYXJ5GAcgASgIEhYKDmNvbmZpZ192ZXJzaW9uGAggASgJEikKCGJhc2VsaW5lGAwgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSKhAQoPT3V0Y29tZUJhc2VsaW5lEg4KBmNoZWNrcxgBIAMoCRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIpkBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJIoUCCgtNYWNoaW5lU2xvdBIPCgdtYWNoaW5lGAEgASgJEhAKCHdhc193ZWxsGAIgASgIEikKBXNpbmNlGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZudW1iZXIYBCABKAQSDwoHcHVycG9zZRgFIAEoCRIRCgl0b2xlcmF0ZWQYBiADKAkSEQoJaXNfY2FuYXJ5GAcgASgIEhYKDmNvbmZpZ192ZXJzaW9uGAggASgJEikKCGJhc2VsaW5lGAwgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZRIeCgR3YXZlGA0gASgLMhAuYmF0dXRhLlNsb3RXYXZlIlYKCFNsb3RXYXZlEg4KBmNoYW5nZRgBIAEoCRIWCg5jb25maWdfdmVyc2lvbhgCIAEoCRIMCgRzaXplGAMgASgNEhQKDGFmdGVyX251bWJlchgEIAEoBCKhAQoPT3V0Y29tZUJhc2VsaW5lEg4KBmNoZWNrcxgBIAMoCRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -137,6 +137,13 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
    * @generated from field: batuta.OutcomeBaseline baseline = 12;
    */
   baseline?: OutcomeBaseline | undefined;
+
+  /**
+   * Set if the slot was granted in a wave.
+   *
+   * @generated from field: batuta.SlotWave wave = 13;
+   */
+  wave?: SlotWave | undefined;
 };
 
 /**
@@ -145,6 +152,48 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
  */
 export const MachineSlotSchema: GenMessage<MachineSlot> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 1);
+
+/**
+ * The wave of a change that needs no reboot.
+ *
+ * @generated from message batuta.SlotWave
+ */
+export type SlotWave = Message<"batuta.SlotWave"> & {
+  /**
+   * A hash of the change. Machines that get the same change have the same hash.
+   *
+   * @generated from field: string change = 1;
+   */
+  change: string;
+
+  /**
+   * The version of the machine's ClusterMachineConfig that has this change.
+   *
+   * @generated from field: string config_version = 2;
+   */
+  configVersion: string;
+
+  /**
+   * How many machines the wave may have. With more than one, the slot is not valid for a reboot.
+   *
+   * @generated from field: uint32 size = 3;
+   */
+  size: number;
+
+  /**
+   * The wave's slots have higher numbers than this.
+   *
+   * @generated from field: uint64 after_number = 4;
+   */
+  afterNumber: bigint;
+};
+
+/**
+ * Describes the message batuta.SlotWave.
+ * Use `create(SlotWaveSchema)` to create a new message.
+ */
+export const SlotWaveSchema: GenMessage<SlotWave> = /*@__PURE__*/
+  messageDesc(file_batuta_rollout, 2);
 
 /**
  * What worked on a machine before a change. The health gate compares the machine with it.
@@ -212,5 +261,5 @@ export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
  * Use `create(OutcomeBaselineSchema)` to create a new message.
  */
 export const OutcomeBaselineSchema: GenMessage<OutcomeBaseline> = /*@__PURE__*/
-  messageDesc(file_batuta_rollout, 2);
+  messageDesc(file_batuta_rollout, 3);
 
