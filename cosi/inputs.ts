@@ -38,6 +38,16 @@ export interface Mapped<out T extends ResourceType = ResourceType> {
   readonly held: boolean;
   /** See {@linkcode expected}. */
   readonly isExpected?: (created: RawResource, output: RawResource) => boolean;
+  /** See {@linkcode partitioned}. A resource that does not exist is `undefined`. */
+  readonly partsOf?: (resource: RawResource | undefined) => Parts;
+}
+
+/** The parts of a resource that many primaries read, by whom their changes concern. */
+export interface Parts {
+  /** A change concerns every primary. */
+  readonly shared?: unknown;
+  /** Values by the ID of the one primary that they concern. An ID may have several. */
+  readonly own: Iterable<readonly [id: string, value: unknown]>;
 }
 
 /** A primary or a collector's observed object, for inputs that need only the ID. */
@@ -124,6 +134,20 @@ export function parent<T extends ResourceType>(type: T, label: string): Input<T,
     ...named(type, ({ metadata }: Labelled) => metadata.labels[label]),
     mapped: waking(type, { kind: "byPrimaryLabel", label }),
   };
+}
+
+/**
+ * Like {@linkcode parent}, but a change requeues only the primaries whose parts of the spec differ.
+ * A plan must not wait for a change of anything that `partsOf` leaves out.
+ */
+export function partitioned<T extends ResourceType>(
+  type: T,
+  label: string,
+  partsOf: (spec: Resource<T>["spec"] | undefined) => Parts,
+): Input<T, Found<T>> {
+  const { mapped, read } = parent(type, label);
+  const ofRaw: Mapped["partsOf"] = (raw) => partsOf(raw?.decode<T["schema"]>(type.schema));
+  return { mapped: mapped.map((each) => ({ ...each, partsOf: ofRaw })), read };
 }
 
 /**
@@ -258,8 +282,9 @@ export function mappedOf<I extends Inputs>(inputs: I): readonly Mapped<TypesOf<I
   const all = Object.values(inputs).flatMap(({ mapped }) => mapped);
   return all.filter((each, index) =>
     index ===
-      all.findIndex(({ type, rule, held, isExpected }) =>
+      all.findIndex(({ type, rule, held, isExpected, partsOf }) =>
         type === each.type && held === each.held && isExpected === each.isExpected &&
+        partsOf === each.partsOf &&
         isDeepStrictEqual(rule, each.rule)
       )
   );

@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Controller, defineController } from "../controller.ts";
-import { every, type Input, lookup, many, one, parent, siblings } from "../inputs.ts";
+import { every, type Input, lookup, many, one, parent, partitioned, siblings } from "../inputs.ts";
 import type { Plan } from "../plan.ts";
 import type { Resource, ResourceType } from "../resource.ts";
 import { type Harness, startHarness } from "../testing.ts";
@@ -186,4 +186,24 @@ Deno.test("a reader rejects at run time an undeclared type that the compiler can
   const { state, reason } = await harness.eventuallyWaits("test.TwinController", "a");
   strictEqual(state, "stopped");
   ok(reason.includes('Cannot read "Extras.test"'), reason);
+});
+
+Deno.test("partitioned() requeues only the primaries whose parts have changed", async () => {
+  const looks: string[] = [];
+  // The text has the form `SHARED;ID=VALUE;ID=VALUE`.
+  const input = partitioned(Extra, PARENT, (spec) => {
+    const [shared, ...own] = (spec?.lastEndpoint ?? "").split(";");
+    return { shared, own: own.map((pair) => [pair.charAt(0), pair] as const) };
+  });
+  await using harness = startHarness(recorder(looks, input));
+  await withSources(harness);
+  const after = (change: () => Promise<void>) => looksAt(harness, looks, change);
+  const update = (lastEndpoint: string) => () => harness.update(Extra, "p", { lastEndpoint });
+  deepStrictEqual(await after(() => harness.create(Extra, "p", { lastEndpoint: ";a=1" })), ["a"]);
+  deepStrictEqual(await after(update(";a=1;b=1")), ["b"]);
+  deepStrictEqual(await after(update(";b=1;a=1")), []);
+  deepStrictEqual(await after(update(";b=1;a=2;a=1")), ["a"]);
+  deepStrictEqual(await after(update("x;b=1")), ["a", "b"]);
+  deepStrictEqual(await after(update(";b=1")), ["a", "b"]);
+  deepStrictEqual(await after(() => harness.destroy(Extra, "p")), ["b"]);
 });

@@ -2,12 +2,13 @@
 
 /** Maps a change of a resource to the controller items that must be reconciled. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Kind, Metadata } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import { sameRecord } from "../state/same_record.ts";
 import type { StateEvent } from "../state/state.ts";
 import type { OutputDeclaration } from "./declaration.ts";
-import type { Mapped } from "../inputs.ts";
+import type { Mapped, Parts } from "../inputs.ts";
 
 /** Why an item is queued: a resource of a kind has changed, or one of the other events. */
 export type Cause = Kind | "resync" | "retry" | "external";
@@ -44,19 +45,37 @@ export function canAffectPlan({ type, resource, old }: StateEvent): boolean {
 /** Queues the items that a changed input affects, for both its new and its old version. */
 export function requeueForInput(
   input: Mapped,
-  { type, resource, old }: StateEvent,
+  event: StateEvent,
   wakes: Requeuer,
 ): void {
+  const { type, resource, old } = event;
   if (type === "created" && input.isExpected !== undefined) {
     const output = wakes.outputOf(resource.metadata.id);
     if (output !== undefined && input.isExpected(resource, output)) return;
   }
+  const { rule, partsOf } = input;
+  const concerned = partsOf && rule.kind !== "none" ? findConcerned(partsOf, event) : undefined;
+  if (concerned !== undefined) return concerned.forEach((id) => wakes.concerned(id));
   requeueForVersion(input, resource.metadata, wakes);
-  const { rule } = input;
   // The old version maps to different items only if the label has changed.
   if (old === undefined || rule.kind !== "byLabel" && rule.kind !== "bySharedLabel") return;
   if (old.metadata.labels[rule.label] === resource.metadata.labels[rule.label]) return;
   requeueForVersion(input, old.metadata, wakes);
+}
+
+/** The primaries whose own parts have changed; `undefined` if the change concerns all. */
+function findConcerned(
+  partsOf: NonNullable<Mapped["partsOf"]>,
+  { type, resource, old }: StateEvent,
+): string[] | undefined {
+  if (type === "updated" && old === undefined) return undefined;
+  const before = partsOf(type === "destroyed" ? resource : old);
+  const after = partsOf(type === "destroyed" ? undefined : resource);
+  if (!isDeepStrictEqual(before.shared, after.shared)) return undefined;
+  const byId = ({ own }: Parts) => Map.groupBy(own, ([id]) => id);
+  const [earlier, later] = [byId(before), byId(after)];
+  return [...new Set([...earlier.keys(), ...later.keys()])]
+    .filter((id) => !isDeepStrictEqual(earlier.get(id), later.get(id)));
 }
 
 function requeueForVersion(
