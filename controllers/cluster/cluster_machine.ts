@@ -19,7 +19,6 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
@@ -40,7 +39,7 @@ import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
-import { kubernetesOfMachine } from "../kubernetes/upgrade/desired_versions.ts";
+import { kubernetesOfMachine, ROLLOUT_VERSIONS } from "../kubernetes/upgrade/desired_versions.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 import { whyNotStarted } from "../provider/static_machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
@@ -51,7 +50,7 @@ const INPUTS = {
   machineSet: parent(MachineSet, LABEL_MACHINE_SET),
   machine: one(Machine),
   current: one(ClusterMachine),
-  rollout: parent(KubernetesRollout, LABEL_CLUSTER),
+  rollout: ROLLOUT_VERSIONS,
   lent: one(InfraMachine),
   task: one(MaintenanceTask),
   taskStatus: one(MaintenanceTaskStatus),

@@ -10,6 +10,7 @@
 import { defineResource } from "../../cosi/resource.ts";
 import {
   type KubernetesRolloutSpec,
+  type KubernetesRolloutSpec_Step as Step,
   KubernetesRolloutSpecSchema,
 } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { OF_CLUSTER } from "../permissions.ts";
@@ -31,6 +32,11 @@ export function desiredVersion(
   machine: string,
 ): string {
   return components[component]?.machines[machine] ?? components[component]?.version ?? version;
+}
+
+/** The components that a step changes. */
+export function componentsOfStep({ component, furtherComponents }: Step): string[] {
+  return [component, ...furtherComponents];
 }
 
 /** Whether any machine has been assigned the target version. */

@@ -115,7 +115,7 @@ Deno.test("an upgrade of Kubernetes", async (t) => {
     world.faultyImages.clear();
     world.faultyImages.set(`scheduler:v${BAD}`, "crashes");
     await want(BAD);
-    await until(state, Phase.Upgrading, /kube-scheduler on .*CrashLoopBackOff/);
+    await until(state, Phase.Upgrading, /kube-scheduler, .* on .*CrashLoopBackOff/);
     match((await ctl(server, "cluster", "manifests", CLUSTER, "--apply"))[1], /must first finish/);
     await want(OLD);
     await until(state, Phase.Done, /^1.34.1/);

@@ -3,7 +3,7 @@
 /** Resolves the desired version of each Kubernetes component on a machine. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Found } from "../../../cosi/inputs.ts";
+import { type Found, partitioned } from "../../../cosi/inputs.ts";
 import type { Desired } from "../../../cosi/plan.ts";
 import {
   type ComponentVersions,
@@ -13,9 +13,19 @@ import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   desiredVersion,
-  type KubernetesRollout,
+  KubernetesRollout,
 } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
+
+/** The rollout of a machine's cluster. A step wakes only its own machine. */
+export const ROLLOUT_VERSIONS = partitioned(KubernetesRollout, LABEL_CLUSTER, (spec) => ({
+  shared: spec &&
+    [spec.knownVersions, COMPONENTS.map((each) => spec.components[each]?.version ?? spec.version)],
+  own: Object.entries(spec?.components ?? {}).flatMap(([component, { machines }]) =>
+    Object.entries(machines).map(([id, version]) => [id, `${component} ${version}`] as const)
+  ),
+}));
 
 /** The components whose version is part of a machine's configuration. */
 export function componentsOf(isControlPlane: boolean): readonly Component[] {

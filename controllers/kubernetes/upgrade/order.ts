@@ -58,3 +58,15 @@ export function listMoves(rollout: KubernetesRolloutSpec, members: readonly Memb
   const goesDown = ({ from }: Move): boolean => byVersion(from, target) > 0;
   return [...moves.filter(goesDown).reverse(), ...moves.filter((move) => !goesDown(move))];
 }
+
+/**
+ * The further components that change with the first move. They have no skew rule among themselves,
+ * and the order has put them on the same side of all API servers.
+ */
+export function listCompanions(first: Move, moves: readonly Move[]): Component[] {
+  if (first.component === "kube-apiserver") return [];
+  return moves.filter(({ member, component, from }) =>
+    member === first.member && from === first.from && component !== first.component &&
+    component !== "kube-apiserver"
+  ).map(({ component }) => component);
+}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Plans a Kubernetes upgrade, one component on one machine at a time.
+ * Plans a Kubernetes upgrade, one machine at a time. An API server has a step of its own, and the
+ * other components of a machine share one.
  *
  * The plan only sets desired versions. Machines get them through the normal configuration rollout.
  * The next step is stored only after the cluster reports the previous one, so the server can
@@ -21,13 +22,17 @@ import {
   KubernetesRolloutSpecSchema as RolloutSchema,
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import type { ImagePullStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
-import { desiredVersion, hasBegun } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import {
+  componentsOfStep,
+  desiredVersion,
+  hasBegun,
+} from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import { describeFindings } from "../../health/checks.ts";
 import type { ClusterRegression } from "../../rollout/cluster_recheck.ts";
 import type { Member } from "./members.ts";
-import { listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";
+import { listCompanions, listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";
 import { componentsOf } from "./desired_versions.ts";
 
 /** The inputs of the next step, besides the stored rollout. */
@@ -91,7 +96,16 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   }
   const preparing = rollout.isReverting ? undefined : prepare(rollout, moves, facts);
   if (preparing !== undefined) return preparing;
-  const activity = describe(move.component, move.member, wanted);
+  const { member, component, from } = move;
+  const furtherComponents = listCompanions(move, moves);
+  const step = create(StepSchema, {
+    machine: member.id,
+    component,
+    furtherComponents,
+    from,
+    to: wanted,
+  });
+  const activity = describe(step, member);
   const blocker = hold ?? whyNotNow(rollout, move, members);
   if (blocker !== undefined) return { activity, reason: blocker };
   const { regression } = facts;
@@ -101,13 +115,12 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   }
   if (regression !== undefined) return { activity, reason: regression.message };
   moveDefaults(rollout, moves, members);
-  const { member, component, from } = move;
-  startStep(rollout, create(StepSchema, { machine: member.id, component, from, to: wanted }));
+  startStep(rollout, step);
   return { activity, reason: "applying the machine configuration" };
 }
 
-function describe(component: string, { name }: Member, version: string): string {
-  return `${component} on ${name} to ${version}`;
+function describe(step: Step, { name }: Member): string {
+  return `${componentsOfStep(step).join(", ")} on ${name} to ${step.to}`;
 }
 
 /**
@@ -126,8 +139,10 @@ function changeTarget(rollout: Rollout, wanted: string): Progress {
 
 function startStep(rollout: Rollout, step: Step): void {
   const { version } = rollout;
-  const told = rollout.components[step.component] ??= create(ComponentSchema, { version });
-  told.machines[step.machine] = step.to;
+  for (const component of componentsOfStep(step)) {
+    const told = rollout.components[component] ??= create(ComponentSchema, { version });
+    told.machines[step.machine] = step.to;
+  }
   rollout.knownVersions = [...new Set([...rollout.knownVersions, version, step.to])];
   rollout.step = step;
 }
@@ -140,7 +155,7 @@ function followStep(rollout: Rollout, step: Step, facts: RolloutFacts): Progress
   const { name, absence, isControlPlane, configError } = member;
   const mayBeAhead = minorOf(step.from) > minorOf(step.to);
   if (absence !== undefined && !isControlPlane && !mayBeAhead) return undefined;
-  const activity = describe(step.component, member, step.to);
+  const activity = describe(step, member);
   if (configError !== "") {
     return { activity, error: `${name} cannot take its configuration: ${configError}` };
   }
@@ -156,28 +171,44 @@ function followStep(rollout: Rollout, step: Step, facts: RolloutFacts): Progress
   const advice = rollout.version === rollout.target
     ? ""
     : `, or set the version back to ${rollout.version}`;
+  const components = componentsOfStep(step);
+  const failing = components.find((each) =>
+    whyNotRunning(each, step.to, member) ?? whyUnhealthy(member, [each])
+  );
   return {
     activity,
-    error: `${step.component} on ${name} is not healthy after 5 minutes: ${lack}; fix it${advice}`,
+    error: `${
+      failing ?? components.join(", ")
+    } on ${name} is not healthy after 5 minutes: ${lack}; fix it${advice}`,
   };
 }
 
-function whyStepIncomplete(
-  { component, to }: Step,
-  member: Member,
-  isReverting: boolean,
-): string | undefined {
-  // The kube-proxy DaemonSet changes only when the user syncs the bootstrap manifests.
-  if (component !== "kube-proxy" && !member.disabled.includes(component)) {
-    const running = member.running[component];
-    if (running === undefined) return "the Kubernetes API does not list the component yet";
-    if (running.version !== to) return `it still runs ${running.version}`;
-    // A worker that is unhealthy for another reason must not block a rollback.
-    if (isReverting && !member.isControlPlane) return undefined;
+function whyStepIncomplete(step: Step, member: Member, isReverting: boolean): string | undefined {
+  const components = componentsOfStep(step);
+  for (const component of components) {
+    const lack = whyNotRunning(component, step.to, member, components.length > 1);
+    if (lack !== undefined) return lack;
   }
-  if (!member.isSettling) return whyUnhealthy(member, [component]);
+  // A worker that is unhealthy for another reason must not block a rollback.
+  if (isReverting && !member.isControlPlane) return undefined;
+  if (!member.isSettling) return whyUnhealthy(member, components);
   return describeFindings(member.findings ?? []) ||
     "the machine has not passed the health gate yet";
+}
+
+function whyNotRunning(
+  component: string,
+  version: string,
+  { disabled, running }: Member,
+  isNamed = false,
+): string | undefined {
+  // The kube-proxy DaemonSet changes only when the user syncs the bootstrap manifests.
+  if (component === "kube-proxy" || disabled.includes(component)) return undefined;
+  const found = running[component]?.version;
+  if (found === undefined) {
+    return `the Kubernetes API does not list ${isNamed ? component : "the component"} yet`;
+  }
+  return found === version ? undefined : `${isNamed ? component : "it"} still runs ${found}`;
 }
 
 /** What the health gate finds wrong with these components of a machine. */

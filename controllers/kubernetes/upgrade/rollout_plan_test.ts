@@ -89,3 +89,32 @@ Deno.test("advanceRollout() upgrades the control planes and workers of a cluster
     "kubelet",
   );
 });
+
+Deno.test("advanceRollout() gives the components after the API servers one step, and checks each", () => {
+  const at = (versions: Record<string, string>): Member => ({
+    ...PLANE,
+    running: Object.fromEntries(
+      COMPONENTS.map((each) => [each, { version: versions[each] ?? "1.35.0", isReady: true }]),
+    ),
+  });
+  const first = advance({});
+  deepStrictEqual(first.step?.furtherComponents, []);
+  const shared = advance({ members: [at({})] }, first);
+  deepStrictEqual(
+    [shared.step?.component, ...shared.step?.furtherComponents ?? []],
+    COMPONENTS.slice(1),
+  );
+  for (const check of ["kube-controller-manager", "kube-scheduler", "kubelet"] as const) {
+    const behind = advance({ members: [at({ [check]: "1.34.1" })] }, shared);
+    strictEqual(behind.reason, `${check} still runs 1.34.1`);
+    const members = [{ ...at({}), findings: [{ check, message: "it crashes" }] }];
+    const failed = advance({ members, nowMs: 400_000 }, advance({ members }, shared));
+    match(failed.error, new RegExp(`^${check} on a is not healthy.*it crashes`));
+  }
+  strictEqual(advance({ members: [at({})] }, shared).version, "1.35.0");
+  const { components } = advance({ wanted: "1.34.1" }, shared);
+  const versions = COMPONENTS.map((each) =>
+    components[each]?.machines.a ?? components[each]?.version
+  );
+  deepStrictEqual(versions, ["1.35.0", "1.34.1", "1.34.1", "1.34.1", "1.34.1"]);
+});

@@ -22,6 +22,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import {
+  componentsOfStep,
   desiredVersion,
   hasBegun,
   KubernetesRollout,
@@ -140,7 +141,7 @@ function kubernetesPosition(
     return {
       state: error ? "failed" : "active",
       step: 1 + order.findIndex(({ components }) => components.includes(step.component)),
-      text: error || [step.component, reason].filter(Boolean).join(": "),
+      text: error || [componentsOfStep(step).join(", "), reason].filter(Boolean).join(": "),
       sinceMs: step.appliedMs,
     };
   }
