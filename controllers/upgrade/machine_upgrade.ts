@@ -8,7 +8,15 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { type FactsOf, lookup, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
+import {
+  type FactsOf,
+  lookup,
+  one,
+  parent,
+  partitioned,
+  quiet,
+  type ReaderOf,
+} from "../../cosi/inputs.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -53,7 +61,7 @@ import { rememberedTalos } from "./earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
 import { type Image, isSameImage } from "./system_image.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
-import { ticketOf } from "./upgrade_facts.ts";
+import { machineOfTicket, ticketOf } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
 import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
@@ -71,7 +79,12 @@ const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
   settings: MACHINE_SETTINGS,
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
-  rollout: parent(UpgradeRollout, LABEL_CLUSTER),
+  rollout: partitioned(UpgradeRollout, LABEL_CLUSTER, (spec) => ({
+    shared: spec?.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    own: [spec?.admitted ?? [], spec?.upNext ?? []].flatMap((tickets, list) =>
+      tickets.map((ticket) => [machineOfTicket(ticket), [list, ticket]] as const)
+    ),
+  })),
   schematic: one(SchematicConfiguration),
   genOptions: quiet(one(MachineConfigGenOption)),
   config: one(ClusterMachineConfig),
@@ -184,7 +197,7 @@ async function gatherFacts(
   };
   const target = inputs.target ?? { machineId, address: "", boot: "" };
   const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
-  const admitted = inputs.rollout?.spec.admitted ?? [];
+  const { admitted = [], upNext = [] } = inputs.rollout?.spec ?? {};
   return {
     current,
     wanted,
@@ -206,6 +219,7 @@ async function gatherFacts(
       inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
     hasNodeToken: inputs.nodeToken !== undefined,
     isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
+    isUpNext: current !== undefined && upNext.includes(ticketOf(current)),
     attempt: settings.upgradeAttempt ?? "",
     disruption: inputs.disruption?.spec,
     baselineWait: inputs.probes.baselineWait,

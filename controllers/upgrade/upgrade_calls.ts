@@ -58,6 +58,8 @@ export interface CallFacts extends UpgradeFacts {
 
 /** The delay before a failed image pull is retried. */
 const PULL_RETRY_MS = 30_000;
+/** A pull ahead delays a change of the version by at most this time. containerd resumes the pull. */
+const PULL_AHEAD_MS = 2 * 60_000;
 /** The maximum length of a stored error from the machine, in characters. */
 const MAX_ERROR_LENGTH = 1_000;
 const TRANSIENT = ["unavailable", "deadlineExceeded"];
@@ -97,6 +99,12 @@ async function makeCall(
     case "pull":
       await talos.pullInstaller(target, newSystemOf(record, facts), { signal });
       return { boot: target.boot, obstacle: "", error: "", retryAt: undefined };
+    case "pullAhead":
+      // The pull is repeated in the machine's turn, which reports a failure.
+      await talos.pullInstaller(target, newSystemOf(record, facts), {
+        signal: AbortSignal.any([signal, AbortSignal.timeout(PULL_AHEAD_MS)]),
+      }).catch(() => signal.throwIfAborted());
+      return {};
     case "downgradeEtcd": {
       const obstacle = await downgradeEtcd(talos, facts, signal);
       return obstacle === undefined ? next("etcdCompatible") : { obstacle };

@@ -56,6 +56,8 @@ export interface UpgradeFacts {
   readonly check?: FinalCheck | undefined;
   /** The cluster's upgrade order allows this machine to start. */
   readonly isAdmitted: boolean;
+  /** The machine's turn comes next, so it may pull its image. */
+  readonly isUpNext?: boolean;
   /** Changes when a user requests a retry. Empty if no retry was requested. */
   readonly attempt: string;
   readonly disruption: MachineDisruptionSpec | undefined;
@@ -73,6 +75,7 @@ export type Changes = Exclude<MessageInitShape<typeof MachineUpgradeSpecSchema>,
 /** A call to Talos or Kubernetes, whose result updates the MachineUpgrade. */
 export type UpgradeCall =
   | "pull"
+  | "pullAhead"
   | "downgradeEtcd"
   | "install"
   | "reboot"
@@ -134,4 +137,9 @@ export function isUp({ live }: UpgradeFacts): boolean {
 /** The ticket that allows a machine to start one upgrade to one version. */
 export function ticketOf({ metadata, spec }: Resource<typeof MachineUpgrade>): string {
   return `${metadata.id}/${spec.rounds}/${spec.target?.version}`;
+}
+
+/** The ID of the machine that a ticket belongs to. */
+export function machineOfTicket(ticket: string): string {
+  return ticket.split("/").slice(0, -2).join("/");
 }

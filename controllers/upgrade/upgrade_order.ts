@@ -104,6 +104,19 @@ export function orderUpgrades(facts: OrderFacts): Order {
   return { ...order, next: next.filter((each) => pulling.length === 0 || pulling.includes(each)) };
 }
 
+/** The machines that will probably start after those that are being upgraded now. */
+export function listUpNext(
+  { version, machines, sets }: Omit<OrderFacts, "isReverting">,
+): Upgrade[] {
+  const pending = machines.filter(({ spec }) => isPending(spec, version));
+  if (inPhase(pending, UpgradeState.UPGRADING).length === 0) return [];
+  const due = dueOf(pending);
+  // Any of them may be next, because the etcd leader goes last.
+  if (due.some(hasEtcd)) return due.filter(hasEtcd);
+  const bySet = Map.groupBy(due, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
+  return sets.flatMap((set) => bySet.get(set.metadata.id)?.slice(0, upgradeLimitOf(set)) ?? []);
+}
+
 /** Unhealthy machines go first: they cost no capacity, and the upgrade may fix them. */
 function dueOf(machines: readonly Upgrade[]): Upgrade[] {
   return inPhase(machines, UpgradeState.DUE).sort((a, b) =>

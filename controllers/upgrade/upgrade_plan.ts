@@ -4,7 +4,7 @@
  * Decides whether a machine needs a Talos upgrade, and when the upgrade starts.
  *
  * The image is pulled before a rollout slot is requested, so an unreachable registry blocks no
- * slot. A failed upgrade is not retried automatically, because another installation would overwrite
+ * slot. The machines that are next pull it ahead of their turn. A failed upgrade is not retried automatically, because another installation would overwrite
  * the boot entry that works.
  *
  * @module
@@ -150,6 +150,7 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
       failure: isStillUnhealthy ? describeUnhealthy(wanted) : "",
       obstacle: "",
       boot: "",
+      hasPulledAhead: false,
       retryAt: undefined,
       log: [],
       ...isSameImage(record.target, wanted) ? {} : { imageRisks: [] },
@@ -248,8 +249,7 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
       UpgradeReason.TalosUpgradeInProgress("checking the installer image"),
     );
   }
-  // Each step of another machine triggers a reconcile, so the costly checks run again only on
-  // admission.
+  // The costly checks run again only on admission.
   const isChecked = record.standing === UpgradeState.DUE && !facts.isAdmitted &&
     isSameImage(facts.current?.spec.target, wanted);
   const error = isChecked ? undefined : facts.whyUnfit();
@@ -295,7 +295,12 @@ function planDueUpgrade(
     const reason = UpgradeReason.WaitingForUpgradeOrder(
       "waiting for earlier machines of the cluster",
     );
-    return { changes: statusOf(reason), ...(facts.isAdmitted ? { retryAfterMs: 0 } : {}) };
+    const changes = statusOf(reason);
+    if (facts.isAdmitted) return { changes, retryAfterMs: 0 };
+    return facts.isUpNext && !record.hasPulledAhead && mayRequestSlot(slotState) &&
+        isSameImage(facts.current?.spec.target, facts.wanted)
+      ? { changes: { ...changes, hasPulledAhead: true }, call: "pullAhead" }
+      : { changes };
   }
   // A machine that has just booted is not unhealthy, and is drained once it is ready.
   if (isUnready && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {

@@ -45,7 +45,7 @@ import {
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { ticketOf } from "./upgrade_facts.ts";
-import { hasEtcd, type Order, orderUpgrades } from "./upgrade_order.ts";
+import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.ts";
 
 const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
@@ -190,6 +190,7 @@ function planUpgradeRollout(
     spec: {
       machineSetsUpgradeQuota: Object.fromEntries(quotas),
       admitted: admitted.map(ticketOf),
+      upNext: blocker ? [] : listUpNext({ ...facts, version: talosVersion }).map(ticketOf),
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
     },
