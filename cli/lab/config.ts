@@ -60,6 +60,7 @@ const RISKS = {
   canaryReboots: true,
   automaticRollback: true,
   strictDisruptions: true,
+  rolloutWaves: true,
   stagedGitUpgrades: true,
 };
 

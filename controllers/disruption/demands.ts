@@ -15,14 +15,14 @@ import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/u
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { SET_SLOTS } from "../rollout/slot_state.ts";
 import { BOOT } from "../talos/target.ts";
 import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./clearance.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "./timers.ts";
@@ -37,7 +37,7 @@ export const DEMAND_INPUTS = {
   config: one(ClusterMachineConfigStatus),
   taints: one(NodeMetadataStatus),
   upgrade: one(MachineUpgrade),
-  slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
+  slots: SET_SLOTS,
   request: one(DisruptionRequest),
   isConnected: derived({ own: one(Machine) }, ({ own }) => own?.spec.connected === true),
   boot: BOOT,

@@ -20,7 +20,7 @@ import {
   type GatherOptions,
   group,
   outside,
-  parent,
+  partitioned,
   quiet,
   type ReaderOf,
   readInputs,
@@ -80,7 +80,9 @@ export interface ProcedurePorts extends HealthPorts {
 /** These inputs are read only for a machine that is being disrupted. */
 const DETAILS = {
   probes: REBOOT_ADMISSION,
-  budget: parent(ClusterDisruptions, LABEL_CLUSTER),
+  budget: partitioned(ClusterDisruptions, LABEL_CLUSTER, (spec) => ({
+    own: [...spec?.grants ?? [], ...spec?.waits ?? []].map((each) => [each.machine, each] as const),
+  })),
   live: LIVE_STATUS,
   condition: unread(group(CONDITION_INPUTS)),
   holds: unread(group(HOLD_INPUTS)),

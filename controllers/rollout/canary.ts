@@ -16,11 +16,6 @@ import type { Finding } from "../health/checks.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { toleratedOf } from "./slot_state.ts";
 
-/** A machine that may get a slot, and the canary fields of that slot. */
-export type Candidate = SlotMember & {
-  readonly marks?: Partial<Pick<MachineSlot, "isCanary" | "configVersion">>;
-};
-
 /** How many ready machines are checked to find a healthy canary. */
 const CANARY_CHOICES = 5;
 
@@ -44,7 +39,7 @@ export function selectForBaseline(
 export function admitByCanary(
   candidates: readonly SlotMember[],
   facts: SlotFacts,
-): readonly Candidate[] {
+): readonly SlotMember[] {
   if (!facts.hasCanary) return candidates;
   const { exempt = [], waiting = [] } = Object.groupBy(
     candidates,
@@ -53,13 +48,17 @@ export function admitByCanary(
   if (isCanaryRunning(facts)) return exempt;
   const canaries = passedCanaries(facts);
   const followers = waiting.filter(({ id }) => canaries.some((each) => covers(each, id, facts)))
-    .map((member) => ({ ...member, marks: { configVersion: member.configVersion ?? "" } }));
+    .map((member) => withMarks(member, { configVersion: member.configVersion ?? "" }));
   // A machine with a slot may get the next change too, which would make it a second canary.
   const isBusy = followers.length > 0 || changingSlots(facts).length > 0 ||
     exempt.some(({ id }) => findRegression(id, facts) !== undefined);
   if (isBusy) return [...exempt, ...followers];
   const [canary] = waiting.toSorted((a, b) => countFailures(a, facts) - countFailures(b, facts));
-  return canary === undefined ? exempt : [...exempt, { ...canary, marks: { isCanary: true } }];
+  return canary === undefined ? exempt : [...exempt, withMarks(canary, { isCanary: true })];
+}
+
+function withMarks(member: SlotMember, marks: SlotMember["marks"]): SlotMember {
+  return { ...member, marks: { ...member.marks, ...marks } };
 }
 
 function findRegression(id: string, { regressions }: SlotFacts): readonly Finding[] | undefined {

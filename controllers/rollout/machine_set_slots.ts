@@ -14,7 +14,16 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
+import {
+  every,
+  type FactsOf,
+  first,
+  many,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+} from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -35,7 +44,7 @@ import { findHold, findMachineHold, findRepairHold } from "../../resources/maint
 import type { TalosTarget } from "../../talos/target.ts";
 import { OTHER_TARGETS } from "../talos/target.ts";
 import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
-import { hasCanary, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
+import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
 import { lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
 import { type EtcdCheck, planSlots } from "./slot_plan.ts";
@@ -47,6 +56,8 @@ import { listConnected } from "../etcd/survey.ts";
 import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
 import { storedCondition } from "../health/condition.ts";
+import { RiskPolicy } from "../../resources/risk/risk.ts";
+import { findWaveChange } from "./wave_change.ts";
 
 const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
@@ -56,6 +67,7 @@ const INPUTS = {
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
   disruptions: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
+  policy: first(every(RiskPolicy)),
   stored: one(MachineSetSlots),
   health: HEALTH_SOURCES,
   peers: OTHER_TARGETS,
@@ -120,7 +132,7 @@ async function gatherSlotFacts(
   const etcd = await findEtcdPeers(set, inputs, reader);
   const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
   const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
-  const first = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
+  const rebootFree = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
   const nodes = new Map(inputs.nodes.map(({ metadata }) => [metadata.id, metadata]));
   const members = machines.map((machine) =>
     memberOf(machine, {
@@ -137,10 +149,14 @@ async function gatherSlotFacts(
       ...member,
       isBroken: broken.has(member.id),
       isWaiting: waiting.has(member.id),
-      goesFirst: first.has(member.id),
+      goesFirst: rebootFree.has(member.id),
     }));
   return {
-    members: hasCanary(set) ? withConfigVersions(members, inputs) : members,
+    members: hasWaves(set, inputs.policy)
+      ? withChanges(withConfigVersions(members, inputs), inputs)
+      : hasCanary(set)
+      ? withConfigVersions(members, inputs)
+      : members,
     hasCanary: hasCanary(set),
     current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
     limit: limitOf(set, etcd !== undefined),
@@ -213,6 +229,17 @@ function withConfigVersions(
     const isUpToDate = applied.get(member.id) === configVersion && !locked.has(member.id);
     return { ...member, configVersion, isUpToDate, sentVersion: sent.get(member.id) ?? 0 };
   });
+}
+
+function withChanges(members: readonly SlotMember[], inputs: FactsOf<typeof INPUTS>): SlotMember[] {
+  const configs = new Map(inputs.configs.map((config) => [config.metadata.id, config]));
+  const statuses = new Map(inputs.statuses.map((status) => [status.metadata.id, status]));
+  return members.map((member) =>
+    member.purpose ? member : {
+      ...member,
+      findChange: () => findWaveChange(configs.get(member.id), statuses.get(member.id)),
+    }
+  );
 }
 
 /** A repair holds its slot for as long as its case needs one. */

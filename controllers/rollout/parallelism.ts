@@ -9,6 +9,7 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
+import type { RiskPolicy } from "../../resources/risk/risk.ts";
 
 /**
  * `undefined` means all machines. `maxParallelism` applies even if the strategy is not `Rolling`.
@@ -24,6 +25,15 @@ export function parallelismOf(
 export function hasCanary({ metadata, spec }: Resource<typeof MachineSet>): boolean {
   return !isControlPlane(metadata) &&
     parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) === undefined;
+}
+
+/** Whether the changes that need no reboot reach a set in waves. The user's own limit rules them out. */
+export function hasWaves(
+  { metadata, spec }: Resource<typeof MachineSet>,
+  policy: Resource<typeof RiskPolicy> | undefined,
+): boolean {
+  return policy?.spec.rolloutWaves === true && !isControlPlane(metadata) &&
+    !spec.updateStrategyConfig?.rolling?.maxParallelism;
 }
 
 /**

@@ -28,7 +28,7 @@ import { describeLastChange } from "../config/apply/last_change.ts";
 import { type Finding, regressions } from "../health/checks.ts";
 import { type HealthGate, type HealthReader, WATCHED_MS } from "../health/gate.ts";
 import { selectForBaseline } from "./canary.ts";
-import { findEnded } from "./slot_plan.ts";
+import { listEnded } from "./slot_plan.ts";
 import { candidatesOf, queueOf, RECENT, type Regression, type SlotFacts } from "./slot_queue.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
 import { LOST_MS } from "../disruption/timers.ts";
@@ -65,7 +65,7 @@ export async function withHealth(
   members: Members,
   checking: Checking,
 ): Promise<SlotFacts> {
-  if (findEnded(facts) !== undefined) return facts;
+  if (listEnded(facts).length > 0) return facts;
   const queue = queueOf(facts);
   if (queue.length === 0) {
     const isClusterUpgrading = await hasUnfinishedUpgrade(facts, members, checking);

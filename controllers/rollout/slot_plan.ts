@@ -22,7 +22,7 @@ import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { OPERATOR_TIMEOUT_MS } from "../etcd/overdue.ts";
 import { describeFindings } from "../health/checks.ts";
-import { admitByCanary, type Candidate } from "./canary.ts";
+import { admitByCanary } from "./canary.ts";
 import {
   apiDependents,
   busyMachines,
@@ -59,20 +59,20 @@ const IDLE_MS = 30_000;
 /** Releases returned slots, and grants free slots. */
 export function planSlots(facts: SlotFacts): SlotPlan {
   const { current: { reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
-  const ended = findEnded(facts);
-  const plan = ended === undefined ? grant(facts) : releaseSlot(ended, facts);
+  const ended = listEnded(facts);
+  const plan = ended.length === 0 ? grant(facts) : releaseSlots(ended, facts);
   const isOverdue = etcd !== undefined && hold === undefined && reason !== "" &&
     messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
   return isOverdue ? { ...plan, waiting: RolloutReason.ControlPlaneRolloutStalled(reason) } : plan;
 }
 
-/** A slot that was returned, or whose machine leaves the cluster. */
-export function findEnded(facts: SlotFacts): MachineSlot | undefined {
+/** The slots that were returned, or whose machines leave the cluster. etcd is asked about one at a time. */
+export function listEnded(facts: SlotFacts): MachineSlot[] {
   const members = new Map(facts.members.map((member) => [member.id, member]));
-  return facts.current.slots.find(({ machine, number }) => {
+  return facts.current.slots.filter(({ machine, number }) => {
     const member = members.get(machine);
     return member === undefined || member.isLeaving || member.returned === number;
-  });
+  }).slice(0, facts.etcd === undefined ? Infinity : 1);
 }
 
 /** Baselines are large, so only the canaries, the first and the last few machines keep theirs. */
@@ -83,27 +83,31 @@ function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
   });
 }
 
-function releaseSlot(ended: MachineSlot, facts: SlotFacts): SlotPlan {
+function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan {
   const { current: { slots, changed = [], reason }, etcd } = facts;
-  const member = facts.members.find(({ id }) => id === ended.machine);
   // A machine that is disconnected now returned its slot unused.
-  const isPresent = member?.isConnected === true && !member.isLeaving;
+  const present = new Map(
+    facts.members.filter(({ isConnected, isLeaving }) => isConnected && !isLeaving)
+      .map((member) => [member.id, member]),
+  );
+  const returned = ended.filter(({ machine }) => present.has(machine));
+  const used = returned.filter(({ purpose }) => purpose !== "repair");
+  const machines = new Set(used.map(({ machine }) => machine));
   const plan = write(facts, {
-    slots: slots.filter((slot) => slot !== ended),
-    changed: isPresent && ended.purpose !== "repair"
-      ? trimBaselines([...changed.filter(({ machine }) => machine !== ended.machine), ended])
-      : [...changed],
+    slots: slots.filter((slot) => !ended.includes(slot)),
+    changed: trimBaselines([...changed.filter(({ machine }) => !machines.has(machine)), ...used]),
   });
+  const [slot] = returned;
   // The etcd member of a machine that was unhealthy before, or waits for a fix, need not be healthy.
   if (
-    etcd === undefined || !isPresent || !ended.wasWell ||
-    member.slotRequest === SlotRequest.UNHEALTHY
+    etcd === undefined || !slot?.wasWell ||
+    present.get(slot.machine)?.slotRequest === SlotRequest.UNHEALTHY
   ) {
     return { ...plan, retryAfterMs: 0 };
   }
   return {
     ...plan,
-    action: { kind: "returned", machine: ended.machine, peers: etcd, slots },
+    action: { kind: "returned", machine: slot.machine, peers: etcd, slots },
     ...(reason === "" ? {} : { waiting: etcdWait(reason, facts) }),
     retryAfterMs: ASK_AGAIN_MS,
   };
@@ -216,7 +220,7 @@ function etcdWait(message: string, { current }: SlotFacts): Reason {
 }
 
 function slotFor(
-  { id, slotRequest, purpose = "", marks }: Candidate,
+  { id, slotRequest, purpose = "", marks }: SlotMember,
   number: bigint,
   { baselines, outcomes, regressions, unsettled, current, nowMs }: SlotFacts,
 ): MachineSlot {

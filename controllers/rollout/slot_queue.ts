@@ -7,6 +7,7 @@ import type { MachineSlot, OutcomeBaseline } from "../../proto/gen/batuta/rollou
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { type Finding, servesApi } from "../health/checks.ts";
+import { selectWave, type WaveChange } from "./waves.ts";
 
 /** How many of the last changed machines are checked even though their status is ready. */
 export const RECENT = 5;
@@ -39,12 +40,16 @@ export interface SlotMember {
   readonly isWaiting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
-  /** In a set with a canary: the version of its desired configuration. */
+  /** In a set with a canary or waves: the version of its desired configuration. */
   readonly configVersion?: string;
-  /** In a set with a canary: it runs that version, and is not locked. */
+  /** In a set with a canary or waves: it runs that version, and is not locked. */
   readonly isUpToDate?: boolean;
   /** In a set with a canary: the newest version that the machine may have received. */
   readonly sentVersion?: number;
+  /** In a set with waves: the change that it waits for, if that may be part of a wave. Expensive. */
+  readonly findChange?: () => WaveChange | undefined;
+  /** The fields that its slot gets, once a wave or a canary has admitted it. */
+  readonly marks?: Partial<Pick<MachineSlot, "isCanary" | "configVersion" | "wave">>;
 }
 
 /** A machine that fails a health check that it passed before its change. */
@@ -147,8 +152,14 @@ export function candidatesOf(facts: SlotFacts): SlotMember[] {
   const limits = [...slots, ...allowed].map(({ purpose }) =>
     purpose === "upgrade" ? upgradeLimit : limit
   );
-  const free = Math.min(...new Set(limits)) - busyMachines(facts).length;
-  if (free > 0) return allowed.slice(0, etcd === undefined ? free : 1);
+  const busy = busyMachines(facts);
+  const free = Math.max(0, Math.min(...new Set(limits)) - busy.length);
+  const isWave = (member: SlotMember | undefined) => member?.findChange?.() !== undefined;
+  const next = isWave(allowed[0])
+    ? selectWave(allowed, busy, facts)
+    : allowed.slice(0, etcd === undefined ? free : Math.min(free, 1))
+      .filter((member) => !isWave(member));
+  if (next.length > 0) return next;
   // No slot is free, but a machine whose kubelet or etcd this rollout broke still gets one: it is
   // down anyway, and the slot holder may be unable to recover before it does.
   const vital = etcd === undefined ? "kubelet" : "etcd";

@@ -11,9 +11,17 @@
  */
 
 import type { Reason } from "../../base/reason.ts";
-import { derived, type Found, type Input, one, parent, quiet } from "../../cosi/inputs.ts";
+import {
+  derived,
+  type Found,
+  type Input,
+  one,
+  parent,
+  partitioned,
+  quiet,
+} from "../../cosi/inputs.ts";
 import type { Metadata, SpecOf } from "../../cosi/resource.ts";
-import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
+import type { MachineSetSlotsSpec, MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -43,9 +51,11 @@ export interface SlotState {
   readonly slot: MachineSlot | undefined;
   /** The slot under which the machine was last changed, while the set's rollout is stopped. */
   readonly stoppedSlot?: MachineSlot | undefined;
-  /** The other machines of the set that hold a slot. */
+  /** The other machines of the set that hold a slot. A change of them causes no reconcile. */
   readonly others: readonly string[];
-  /** Why waiting machines of the set get no slot; absent while no machine waits. */
+  /** No other slot of the set is older than its own. */
+  readonly isOldest?: boolean;
+  /** Why waiting machines of the set get no slot; absent if they only wait for their turn. */
   readonly blocker?: Reason | undefined;
   /** The machine is a control plane of a cluster whose etcd is bootstrapped. */
   readonly joinsEtcd: boolean;
@@ -59,6 +69,25 @@ export interface SlotState {
 }
 
 const LEAVING = EngineReason.NotApplicable("the machine is leaving its cluster");
+
+/** These reasons name the machine whose turn it is, so only the set reports them. */
+const OF_TURN: readonly string[] = [
+  RolloutReason.WaitingForRolloutSlot.code,
+  RolloutReason.WaitingForHealthBaseline.code,
+  RolloutReason.WaitingForHealthyMachine.code,
+];
+
+function blockerOf(spec: MachineSetSlotsSpec | undefined): Reason | undefined {
+  return spec?.reason && !OF_TURN.includes(spec.reasonCode)
+    ? storedReason(spec.reasonCode, spec.reason)
+    : undefined;
+}
+
+/** The slots of a machine's set. A slot that passes on wakes only its old and its new holder. */
+export const SET_SLOTS = partitioned(MachineSetSlots, LABEL_MACHINE_SET, (spec) => ({
+  shared: blockerOf(spec)?.message,
+  own: spec?.slots.map(({ machine, number }) => [machine, number] as const) ?? [],
+}));
 
 /** The input for the lock of a machine's cluster. */
 export const CLUSTER_LOCK = derived(
@@ -78,7 +107,7 @@ export type SlotFields = Pick<SpecOf<SlotUser>, "slotRequest" | "returnedSlot" |
 export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurpose) {
   return derived({
     cluster: parent(Cluster, LABEL_CLUSTER),
-    ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
+    ofSet: SET_SLOTS,
     node: one(MachineSetNode),
     status: one(statusType) as Input<T, Found<SlotUser>>,
     bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
@@ -87,7 +116,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
   }, (facts, { metadata: { id, labels } }): SlotState => {
     const { cluster, ofSet, node, status, bootstrap, restore, maintenance } = facts;
     const returned = status?.spec.returnedSlot;
-    const { slots = [], changed = [], reason = "", reasonCode = "" } = ofSet?.spec ?? {};
+    const { slots = [], changed = [], reasonCode = "" } = ofSet?.spec ?? {};
     const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
     const slot = slots.find((each) =>
       each.machine === id && each.purpose === purpose && each.number !== returned
@@ -101,7 +130,8 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },
       others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
-      blocker: reason === "" ? undefined : storedReason(reasonCode, reason),
+      ...slot?.wave && { isOldest: slot === slots[0] },
+      blocker: blockerOf(ofSet?.spec),
       clusterLock: clusterLockOf(cluster?.metadata),
       machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
       ...isLeaving && { isLeaving },

@@ -27,25 +27,39 @@ import { documentsOf, redactedText, secretHashesOf } from "../config/apply/confi
 
 type Applied = Resource<typeof ClusterMachineConfigStatus>;
 
-/** A machine that waits in a rollout is reconciled at each step of every other machine. */
-const KNOWN = new WeakMap<
-  Uint8Array,
-  { readonly applied: string; readonly changes: SettingChange[] }
->();
+interface Comparison {
+  readonly applied: string;
+  readonly changes: readonly SettingChange[];
+  readonly deferred: readonly SettingChange[];
+}
+
+/** Several controllers need the comparison, in each step of a change. */
+const KNOWN = new WeakMap<Uint8Array, Comparison>();
 
 /** The settings that need a test, among those in which `config` differs from the running one. */
 export function findDeferred(config: Uint8Array, status: Applied): readonly SettingChange[] {
+  return compare(config, status).deferred;
+}
+
+/** The settings in which `config` differs from the running one. */
+export function findChanges(config: Uint8Array, status: Applied): readonly SettingChange[] {
+  return compare(config, status).changes;
+}
+
+function compare(config: Uint8Array, status: Applied): Comparison {
   const applied = status.spec.clusterMachineConfigSha256;
   const known = KNOWN.get(config);
-  if (known?.applied === applied) return known.changes;
+  if (known?.applied === applied) return known;
   const running = runningSettings(status, secretHashesOf(config));
-  const changes = changesBetween(running, desiredSettings(config))
+  const changes = changesBetween(running, desiredSettings(config));
+  const deferred = changes
     .filter(({ effect }) =>
       runsPods(running) ? !effect.isInert : effect.probes ?? effect.canaryReboot
     )
     .map(withoutGuessedReboot);
-  KNOWN.set(config, { applied, changes });
-  return changes;
+  const comparison = { applied, changes, deferred };
+  KNOWN.set(config, comparison);
+  return comparison;
 }
 
 /** A secret that may have changed is enough for probes, but not for a reboot. */

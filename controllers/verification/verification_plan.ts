@@ -246,7 +246,9 @@ function prepare(
   }
   if (facts.slotState.slot === undefined) {
     const waiting = write(machine, { ...spec, phase: Phase.WAITING_FOR_SLOT });
-    return { ...waiting, retryAfterMs: SLOW_POLL_MS };
+    if (untested.length > 0 || facts.needsFix) return { ...waiting, retryAfterMs: SLOW_POLL_MS };
+    // A maintenance window changes the rank without a watch event.
+    return facts.maintenance?.spec.windows.length ? { ...waiting, retryAfterMs: 60_000 } : waiting;
   }
   if (!isListed) {
     // After the first of their set, workers need only the lookups that try mode waits for.

@@ -43,6 +43,10 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   value: true,
   effect: "One machine of a cluster is down at a time, and every reboot is preceded by a drain.",
 }, {
+  key: "risks.rolloutWaves",
+  value: true,
+  effect: "A change that needs no reboot reaches one worker first, then the others in waves.",
+}, {
   key: "risks.stagedGitUpgrades",
   value: true,
   effect: "Newer versions in a git source reach one cluster first, then the others in waves.",

@@ -38,6 +38,11 @@ export const RISKS = section({
     "Gives a machine its earlier config patches back when a patch makes it fail the health gate, " +
       "and holds the patch. Otherwise the machine stays broken until the patch is fixed.",
   ),
+  rolloutWaves: flag(
+    false,
+    "Gives a change that needs no reboot to one worker, then to waves that double while no " +
+      "machine fails. It applies to worker sets without a `maxParallelism`.",
+  ),
   stagedGitUpgrades: flag(
     false,
     "Rolls out the newer versions of a commit as a staged upgrade, with a canary, instead of on " +

@@ -6,12 +6,12 @@
  * The change may arrive in the middle of another rollout. It stays for minutes, through further changes,
  * lost calls and kills of the server. At most one control plane and at most `maxParallelism` workers may
  * ever run it, and its revert must heal the cluster. With an even seed the workers have no update
- * strategy, and only their canary may run it.
+ * strategy, and only their canary may run it. The same holds for every fourth seed, which has waves.
  *
  * @module
  */
 
-import { Life } from "./rollout.ts";
+import { Life, wavesOf } from "./rollout.ts";
 import type { SimulationResult } from "./simulation.ts";
 
 export interface BadChangeOptions {
@@ -25,7 +25,7 @@ export async function simulateBadChange(
   steps = 300,
   { hasEvidence = true }: BadChangeOptions = {},
 ): Promise<SimulationResult> {
-  const life = new Life(seed, seed % 2 === 0);
+  const life = new Life(seed, { hasCanary: seed % 2 === 0, ...wavesOf(seed) });
   const { fleet } = life;
   fleet.hasEvidence = hasEvidence;
   life.breakRate = life.revertRate = 0;

@@ -11,6 +11,8 @@ export interface Settings {
   readonly udev: number;
   /** A change of this number restarts nothing. */
   readonly sysctl: number;
+  /** A change of this number is inert. */
+  readonly label?: number;
   readonly flags: Flags;
 }
 
@@ -37,10 +39,11 @@ export const INITIAL_SETTINGS: Settings = {
 };
 
 /** The text of a configuration. */
-export function renderConfig({ udev, sysctl, flags }: Settings): string {
+export function renderConfig({ udev, sysctl, label, flags }: Settings): string {
   const section = (program: Program) => `${KEYS[program]}: {extraArgs: {${flags[program]}}}`;
+  const labels = label === undefined ? "" : `\n  nodeLabels: {a: "${label}"}`;
   return `version: v1alpha1
-machine:
+machine:${labels}
   udev: {rules: ["${udev}"]}
   sysctls: {a: "${sysctl}"}
   ${section("kubelet")}

@@ -67,7 +67,14 @@ export interface FleetSet {
   readonly limit: number;
   /** The set has no update strategy: after a canary, all its machines may be down at once. */
   readonly hasCanary?: boolean;
+  /** The set has no limit of its own: `limit` is a tenth of it, and reboots take turns. */
+  readonly hasWaves?: boolean;
   readonly machines: readonly FleetMachine[];
+}
+
+/** The worker set of a simulated cluster. */
+export interface WorkerOptions extends Pick<FleetSet, "hasCanary" | "hasWaves"> {
+  readonly workers?: number;
 }
 
 /** The state of one simulation run. */
@@ -99,14 +106,18 @@ export class Fleet {
   /** By fatal flag, the machines that have ever had it. */
   readonly #victims = new Map<string, Set<FleetMachine>>();
 
-  constructor(seed: number, config: string, hasCanary = false) {
+  constructor(
+    seed: number,
+    config: string,
+    { hasCanary = false, hasWaves = false, workers = 3 }: WorkerOptions = {},
+  ) {
     this.chance = new Chance(seed);
     this.hasBudget = seed % 3 === 0;
     const { clock, chance } = this;
     const faultRate = (): number => this.faultRate;
     const machinesOf = (prefix: "c" | "w"): FleetMachine[] =>
-      [1, 2, 3].map((number) => {
-        const [id, isControlPlane] = [`${prefix}${number}`, prefix === "c"];
+      Array.from({ length: prefix === "c" ? 3 : workers }, (_, at) => {
+        const [id, isControlPlane] = [`${prefix}${at + 1}`, prefix === "c"];
         const onReboot = (machine: FleetMachine) => this.#checkBudget(machine);
         return new FleetMachine({ id, isControlPlane, config, clock, chance, faultRate, onReboot });
       });
@@ -115,7 +126,8 @@ export class Fleet {
       {
         name: "workers",
         isControlPlane: false,
-        limit: hasCanary ? 1 : 1 + this.chance.below(2),
+        limit: hasWaves ? Math.floor(workers / 10) || 1 : hasCanary ? 1 : 1 + this.chance.below(2),
+        hasWaves,
         hasCanary,
         machines: machinesOf("w"),
       },
@@ -173,17 +185,19 @@ export class Fleet {
     }
   }
 
-  /** With a budget, a healthy machine reboots only while no other one does, in any set. */
+  /** With a budget, a healthy machine reboots only while no other one does, in any set. So it does in waves. */
   #checkBudget(machine: FleetMachine): void {
-    const other = this.machines.find(({ isRebooting }) => isRebooting);
-    if (!this.hasBudget || machine.isDown || other === undefined || other === machine) return;
+    const set = this.sets.find(({ hasWaves, machines }) => hasWaves && machines.includes(machine));
+    const peers = this.hasBudget ? this.machines : set?.machines ?? [];
+    const other = peers.find(({ isRebooting }) => isRebooting);
+    if (machine.isDown || other === undefined || other === machine) return;
     this.violate(`${machine.id} reboots while ${other.id} does`);
   }
 
   /** No more machines of a set than its limit are down at once, or ever run the same fatal flag. */
-  #inspect({ name, machines, limit, hasCanary }: FleetSet, machine: FleetMachine): void {
-    const check = (affected: readonly FleetMachine[], what: string): void => {
-      if (affected.length > limit) {
+  #inspect({ name, machines, limit, hasCanary, hasWaves }: FleetSet, machine: FleetMachine): void {
+    const check = (affected: readonly FleetMachine[], what: string, most = limit): void => {
+      if (affected.length > most) {
         this.violate(`${affected.map(({ id }) => id).join(", ")} ${what}`);
       }
     };
@@ -191,7 +205,11 @@ export class Fleet {
       const victims = this.#victims.get(flag) ?? new Set();
       if (victims.has(machine)) continue;
       this.#victims.set(flag, victims.add(machine));
-      check(machines.filter((each) => victims.has(each)), `have run with "${flag}"`);
+      check(
+        machines.filter((each) => victims.has(each)),
+        `have run with "${flag}"`,
+        hasWaves ? 1 : limit,
+      );
     }
     if (machine.isDown === this.#down.has(machine)) return;
     this.note(`${machine.id} is ${machine.isDown ? "down" : "healthy"}`);

@@ -5,7 +5,7 @@
  *
  * Changes with and without reboots, some of which break a component until they are reverted, lost calls,
  * locked and unplugged workers, and a server that is killed at random. `Fleet` checks the invariants.
- * Every third seed has a disruption budget, and users who request reboots.
+ * Every third seed has a disruption budget, and users who request reboots. Every fourth has waves.
  * In the end nothing disturbs the cluster, and every machine must be healthy with the last configuration.
  *
  * @module
@@ -34,7 +34,7 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "./config.ts";
 import { clusterSecrets, endpointOf } from "./evidence_ports.ts";
-import { Fleet, type FleetSet } from "./fleet.ts";
+import { Fleet, type FleetSet, type WorkerOptions } from "./fleet.ts";
 import type { FleetMachine } from "./fleet_machine.ts";
 import type { SimulationResult } from "./simulation.ts";
 import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
@@ -53,7 +53,7 @@ const OWNER = "config.ClusterMachineConfigStatusController";
 const FAULT_RATES = [0, 0, 0.05, 0.2] as const;
 /** The virtual duration of one step. */
 export const STEP_MS = 1_000;
-/** The virtual time within which the cluster must converge: six reboots and many back-offs. */
+/** The virtual time within which the cluster must converge, for six machines: their reboots and many back-offs. */
 const REST_MS = 1_800_000;
 
 /**
@@ -70,9 +70,14 @@ const RESTARTED = [
   "kube-scheduler",
 ] as const;
 
+/** Only a set of 20 has waves of changes that are not inert. */
+export function wavesOf(seed: number): WorkerOptions {
+  return seed % 4 === 1 ? { hasWaves: true, workers: seed % 16 === 13 ? 20 : 6 } : {};
+}
+
 /** Runs one seed. */
 export async function simulateRollout(seed: number, steps = 300): Promise<SimulationResult> {
-  const life = new Life(seed);
+  const life = new Life(seed, wavesOf(seed));
   await life.begin();
   try {
     for (let step = 0; step < steps; step++) await life.step();
@@ -103,9 +108,12 @@ export class Life {
     | undefined;
   #changes = 0;
 
-  /** @param hasCanary The workers have no update strategy. */
-  constructor(seed: number, hasCanary = false) {
-    this.fleet = new Fleet(seed, this.#config, hasCanary);
+  constructor(seed: number, workers: WorkerOptions = {}) {
+    this.fleet = new Fleet(seed, this.#config, workers);
+  }
+
+  get #hasWaves(): boolean {
+    return this.fleet.sets.some(({ hasWaves }) => hasWaves);
   }
 
   get #config(): string {
@@ -122,7 +130,10 @@ export class Life {
     const { fleet } = this;
     await fleet.open();
     await fleet.put(Cluster, CLUSTER, {}, {}, annotationsOf(fleet));
-    await fleet.put(RiskPolicy, RISK_POLICY_ID, { strictDisruptions: fleet.hasBudget });
+    await fleet.put(RiskPolicy, RISK_POLICY_ID, {
+      strictDisruptions: fleet.hasBudget,
+      rolloutWaves: this.#hasWaves,
+    });
     await fleet.put(ClusterBootstrapStatus, CLUSTER, { bootstrapped: true });
     await fleet.put(TalosConfig, CLUSTER, { ca: "YQ==", crt: "YQ==", key: "YQ==" });
     await fleet.put(ClusterSecret, CLUSTER, { data: await clusterSecrets() });
@@ -133,7 +144,7 @@ export class Life {
       await fleet.put(ClusterMaintenance, CLUSTER, { controlPlaneWatch: "1s" });
     }
     for (const set of fleet.sets) {
-      const rolling = { maxParallelism: set.limit };
+      const rolling = { maxParallelism: set.hasWaves ? 0 : set.limit };
       const spec = set.hasCanary ? {} : { updateStrategy: 1, updateStrategyConfig: { rolling } };
       await fleet.put(MachineSet, set.name, spec, labelsOf(set));
       for (const machine of set.machines) await this.#add(set, machine);
@@ -149,6 +160,7 @@ export class Life {
       clusterMachineConfigVersion: "1",
       clusterMachineConfigSha256: createHash("sha256").update(data).digest("hex"),
       appliedInBoot: boot,
+      ...set.hasWaves && { redactedCurrentMachineConfig: config },
     };
     await fleet.put(MachineSetNode, id, {}, labels);
     await fleet.put(ClusterMachineConfig, id, { data }, labels);
@@ -180,8 +192,12 @@ export class Life {
   async change(): Promise<void> {
     const { chance } = this.fleet;
     const number = ++this.#changes;
-    const kind = chance.pick(["udev", "udev", "sysctl", chance.pick(RESTARTED)]);
-    const changed: Partial<Settings> = kind === "udev" || kind === "sysctl"
+    const kind = chance.pick(
+      this.#hasWaves
+        ? ["udev", "label", "label", "sysctl", "kubelet"]
+        : ["udev", "udev", "sysctl", chance.pick(RESTARTED)],
+    );
+    const changed: Partial<Settings> = kind === "udev" || kind === "sysctl" || kind === "label"
       ? { [kind]: number }
       : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
     this.#settings = { ...this.#settings, ...changed };
@@ -231,7 +247,7 @@ export class Life {
   async #disturb(): Promise<void> {
     const { fleet } = this;
     const workers = fleet.sets[1];
-    const machine = workers?.machines[fleet.chance.below(3)];
+    const machine = workers?.machines[fleet.chance.below(workers.machines.length)];
     if (workers === undefined || machine === undefined || machine.isDown) return;
     // A locked machine that goes down is exempt from the budget.
     if (fleet.hasBudget || fleet.chance.happens(0.5)) {
@@ -280,7 +296,7 @@ export class Life {
         if (this.#locked.has(machine.id)) await this.#lock(set, machine, false);
       }
     }
-    const endMs = fleet.clock.nowMs() + REST_MS;
+    const endMs = fleet.clock.nowMs() + REST_MS * fleet.machines.length / 6;
     while (fleet.clock.nowMs() < endMs && this.#unfinished().length > 0) {
       await fleet.report();
       await fleet.advance(STEP_MS);

@@ -149,6 +149,24 @@ function needsNewCanary(facts: ApplyFacts): boolean {
     nowMs - instantMs(slot?.since) < LOST_MS;
 }
 
+/**
+ * Whether the change turns out to take the machine down, although its slot is one of a wave. The
+ * machine returns that slot, and waits for one of its own.
+ */
+export function outgrowsWave(
+  { slotState, current, nodeChange }: Pick<ApplyFacts, "slotState" | "current" | "nodeChange">,
+): boolean {
+  if (current === undefined || (slotState.slot?.wave?.size ?? 1) === 1) return false;
+  const { preRebootBootId, isRebootUnsent, disruptionTicket } = current.spec;
+  return isRebootUnsent && disruptionTicket === "" &&
+    (preRebootBootId !== "" || nodeChange !== undefined);
+}
+
+/** A machine that fails the health gate cannot return its slot, and the change may be its fix. */
+function mayNeedFix({ slotState, verdict, isBroken }: ApplyFacts): boolean {
+  return verdict?.isOverdue === true && (isBroken === true || slotState.isOldest === true);
+}
+
 function planApplyCall(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
@@ -174,6 +192,9 @@ function planApplyCall(
       retryAfterMs: 0,
       ...(isRunning ? { action: { kind: "try", target, config: config.spec.data } } : {}),
     };
+  }
+  if (outgrowsWave(facts) && !mayNeedFix(facts)) {
+    return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
   }
   const preRebootBootId = current.spec.preRebootBootId === boot ? boot : "";
   const preparation = isRunning && (preRebootBootId !== "" || facts.nodeChange !== undefined) &&

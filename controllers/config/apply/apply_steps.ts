@@ -40,6 +40,8 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */
   readonly refusal?: Reason | undefined;
   readonly nodeChange?: NodeChange | undefined;
+  /** By `health/condition.ts`. */
+  readonly isBroken?: boolean;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */
   readonly startedMs?: number;

@@ -55,7 +55,7 @@ import type { EtcdPort } from "../../rollout/etcd_check.ts";
 import { CLUSTER_LOCK, SLOT_STATE } from "../../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
-import { findApplyBlocker, isSlotOutdated, planApply } from "./apply_plan.ts";
+import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isSameConfig } from "./config_text.ts";
@@ -74,6 +74,7 @@ import {
   type HealthGate,
   type HealthPorts,
 } from "../../health/gate.ts";
+import { storedCondition } from "../../health/condition.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { ADMISSION, withProbes } from "../../verification/admission.ts";
@@ -167,6 +168,8 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       ...await checkHealth(ports, gate, machine, reader, options),
       riskHold: await findConfigHold(machine, options.inputs, reader),
       nodeChange: await findNodeChange(machine, options.inputs, reader),
+      isBroken: options.inputs.summary !== undefined &&
+        storedCondition(options.inputs.summary.spec, ports.clock.nowMs()) === "broken",
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
       imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
       etcdJoinWait: await findEtcdJoinWait(machine, options.inputs, reader, ports.clock.nowMs()),
@@ -253,7 +256,10 @@ async function checkHealth(
     : findDisruptionWait(inputs.disruption, ticket)
     ? findYield(inputs.disruption, ticket)
     : check?.refusal;
-  if (isApplying && refusal === undefined && !isSlotOutdated(inputs)) return { check };
+  const returnsSlot = refusal !== undefined || isSlotOutdated(inputs) ||
+    slotState.slot?.wave !== undefined &&
+      outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
+  if (isApplying && !returnsSlot) return { check };
   // Every call that changes the machine is preceded by a write of its status.
   const change = { ...slotState.slot, change: String(current.metadata.version) };
   const verdict = await gate.check(id, change, reader, signal);

@@ -19,6 +19,7 @@ import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_
 import { LABEL_CLUSTER, LABEL_FROM_CLASS, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
 import { CONTROL_PLANE, FIRST_VERSION } from "./machine.ts";
@@ -38,10 +39,14 @@ const WINDOW = { cron: "5,15,25,35,45,55 * * * *", duration: "5m" };
 const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
 
 /** Starts the machines, and stores what an earlier server process has left. */
-export async function createCluster(world: World, user: User): Promise<void> {
+export async function createCluster(
+  world: World,
+  user: User,
+  workerCount = SET_SIZE,
+): Promise<void> {
   const { chance, clock, etcd } = world;
   const startMs = world.nowMs;
-  for (let count = 0; count < 2 * SET_SIZE; count++) {
+  for (let count = 0; count < SET_SIZE + workerCount; count++) {
     const machine = world.addMachine();
     machine.config = user.config + (count < SET_SIZE ? CONTROL_PLANE : "");
     machine.keepsKey = chance.happens(0.03);
@@ -80,6 +85,7 @@ export async function createCluster(world: World, user: User): Promise<void> {
   await create(ClusterBootstrapStatus, { spec: { bootstrapped: true } });
   await create(ClusterConfigVersion, { spec: { version: "v1.12" } });
   await create(ClusterSecret, { spec: { data: await clusterSecrets() } });
+  if (user.hasWaves) await create(RiskPolicy, { spec: { rolloutWaves: true } }, RISK_POLICY_ID);
   await create(TalosConfig, { spec: {} });
   await create(MachineClass, { spec: { matchLabels: ["pool"] } }, "pool");
   for (const isControlPlane of [true, false]) {
@@ -87,7 +93,7 @@ export async function createCluster(world: World, user: User): Promise<void> {
     const config = { rolling: { maxParallelism: isControlPlane ? 1 : chance.pick([1, 2]) } };
     const spec = {
       updateStrategy: chance.pick([0, 1, 1]),
-      updateStrategyConfig: config,
+      ...!user.hasWaves && { updateStrategyConfig: config },
       upgradeStrategyConfig: config,
       ...user.hasClass && { machineAllocation: { name: "pool", machineCount: SET_SIZE } },
     };
@@ -102,6 +108,7 @@ export async function createCluster(world: World, user: User): Promise<void> {
       clusterMachineConfigVersion: "1",
       clusterMachineConfigSha256: createHash("sha256").update(config).digest("hex"),
       appliedInBoot: boot,
+      redactedCurrentMachineConfig: config,
     };
     const owner = "config.ClusterMachineConfigStatusController";
     await create(ClusterMachineConfigStatus, { spec, labels }, id, owner);

@@ -35,6 +35,7 @@ export async function startOperation({ world, user }: Parties): Promise<void> {
   const reboot = () => user.request(machine, Purpose.REBOOT, chance.happens(0.2));
   await chance.pick([
     () => user.patch("udev"),
+    ...user.hasWaves ? Array.from({ length: 4 }, () => () => user.patch("label")) : [],
     () => user.patch(chance.pick(["sysctl", "sysctl", "kubelet", "kube-apiserver"])),
     breakComponent,
     breakComponent,

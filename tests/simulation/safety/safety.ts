@@ -5,7 +5,7 @@
  *
  * A user starts operations, pauses and locks at random, while machines, networks and the server fail.
  * `oracle.ts` judges every destructive call. Then the faults stop, and `progress.ts` requires that
- * every operation ends.
+ * every operation ends. Every fourth seed has rollout waves.
  *
  * @module
  */
@@ -55,7 +55,7 @@ class Run implements Parties {
 
   constructor(seed: number) {
     this.world = new World(seed);
-    this.user = new User(this.world);
+    this.user = new User(this.world, seed % 4 === 1);
     this.#oracle = new Oracle(this.world, this.user);
   }
 

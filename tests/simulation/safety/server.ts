@@ -24,6 +24,7 @@ import { machineUpgradeController } from "../../../controllers/upgrade/machine_u
 import { talosUpgradeStatusController } from "../../../controllers/upgrade/talos_upgrade_status.ts";
 import { upgradeRolloutController } from "../../../controllers/upgrade/upgrade_rollout.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { noMetrics } from "../../../cosi/engine/metrics.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../cosi/engine/waits.ts";
 import { parent } from "../../../cosi/inputs.ts";
@@ -60,7 +61,7 @@ export class Server {
   /** The number of writes and changing calls, before and after each, until the crash. */
   #pointsLeft = Infinity;
 
-  constructor(world: World, oracle: Oracle) {
+  constructor(world: World, oracle: Oracle, metrics = noMetrics) {
     const { clock, chance } = world;
     this.#world = world;
     this.startedMs = world.nowMs;
@@ -88,6 +89,7 @@ export class Server {
       controllers: controllersOf(state, { world, oracle, mayFail, signal: this.#life.signal }),
       destroys: [MachineSetNode, NodeForceDestroyRequest, DisruptionRequest],
       clock,
+      metrics,
       random: chance.next,
       backoff: { initialMs: 1_000, maximumMs: 20_000 },
       // A periodic resync would hide a missing trigger of a controller.

@@ -50,6 +50,8 @@ export class User {
   /** The sets take their machines from a class. */
   readonly hasClass: boolean;
   readonly hasRepair: boolean;
+  /** The workers have no limit of their own, and get their changes in waves. */
+  readonly hasWaves: boolean;
   /** The first maintenance window opens at this time; 0 if the cluster has none. */
   windowMs = 0;
   version: string = FIRST_VERSION;
@@ -67,13 +69,14 @@ export class User {
   #goodVersion: string = FIRST_VERSION;
   #serial = 0;
 
-  constructor(world: World) {
+  constructor(world: World, hasWaves = false) {
     const { chance } = world;
     this.#world = world;
     this.budget = chance.pick([1, 1, 1, 2]);
     this.isStrict = chance.happens(0.75);
     this.hasClass = chance.happens(0.5);
     this.hasRepair = chance.happens(0.5);
+    this.hasWaves = hasWaves;
   }
 
   /** The desired configuration. */
@@ -168,10 +171,10 @@ export class User {
     await replaceResource(this.#world.state, type, stored, { spec, annotations });
   }
 
-  /** Changes a setting: `udev` reboots, a flag restarts its component, and `sysctl` does neither. */
-  async patch(kind: "udev" | "sysctl" | Exclude<Program, "etcd">): Promise<void> {
+  /** Changes a setting: `udev` reboots, a flag restarts its component, and the others do neither. */
+  async patch(kind: "udev" | "sysctl" | "label" | Exclude<Program, "etcd">): Promise<void> {
     const number = ++this.#serial;
-    const changed = kind === "udev" || kind === "sysctl"
+    const changed = kind === "udev" || kind === "sysctl" || kind === "label"
       ? { [kind]: number }
       : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
     this.#settings = { ...this.#settings, ...changed };

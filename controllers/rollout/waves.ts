@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Selects the workers that get a change at once, if it needs no reboot: one first, and then waves
+ * with one machine more than all that have passed. A wave starts when the one before it has ended, so
+ * a failure stops the rollout at its wave.
+ *
+ * Only machines that were healthy, and run the same change, count as passed. Another change starts
+ * with one machine again, and the slots of a wave are valid for one version of the configuration.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { SlotWaveSchema } from "../../proto/gen/batuta/rollout_pb.ts";
+import type { SlotFacts, SlotMember } from "./slot_queue.ts";
+
+/** A pending change that is not expected to reboot or drain its machine. */
+export interface WaveChange {
+  /** Equal for the machines that get the same change. */
+  readonly key: string;
+  /** It restarts nothing, and needs no probe. */
+  readonly isInert: boolean;
+}
+
+/** The share of a set's workers that get a change at once, unless it is inert. */
+const WAVE_SHARE = 0.1;
+
+/** The size of the next wave in a set of workers. */
+export function waveSize(passed: number, workers: number, isInert: boolean): number {
+  return Math.min(passed + 1, isInert ? Infinity : Math.max(1, Math.floor(workers * WAVE_SHARE)));
+}
+
+/**
+ * The machines that join the present wave, or start the next one.
+ *
+ * @param queue The machines that may get a slot, in order. The first one selects the change.
+ * @param busy The machines that count against the limit.
+ */
+export function selectWave(
+  queue: readonly SlotMember[],
+  busy: readonly string[],
+  facts: SlotFacts,
+): SlotMember[] {
+  const { slots, changed = [], lastNumber } = facts.current;
+  const change = queue[0]?.findChange?.();
+  if (change === undefined) return [];
+  const own = slots.filter(({ wave }) => wave?.change === change.key);
+  const isBusy = new Set(busy);
+  // The change may be the reason why the rollout has to go on without a machine.
+  const hasLost = own.some(({ machine }) => !isBusy.has(machine));
+  const size = hasLost
+    ? 1
+    : waveSize(countPassed(change, facts), countWorkers(facts), change.isInert);
+  const present = own.find(({ machine }) => isBusy.has(machine))?.wave;
+  const { afterNumber = lastNumber } = present ?? {};
+  // A large wave takes several reconciles to fill. It closes when its first machine has finished.
+  const isJoinable = present?.size === size && own.length === busy.length && !hasLost &&
+    !facts.regressions?.length && changed.every(({ number }) => number <= afterNumber);
+  if (busy.length > 0 && !isJoinable) return [];
+  return queue.values().filter((member) => member.findChange?.()?.key === change.key)
+    .take(Math.max(0, size - busy.length)).map((member) => {
+      const { configVersion = "" } = member;
+      const wave = create(SlotWaveSchema, { change: change.key, configVersion, size, afterNumber });
+      return { ...member, marks: { wave, ...size > 1 && { configVersion } } };
+    }).toArray();
+}
+
+function countWorkers({ members }: SlotFacts): number {
+  return members.filter(({ isLeaving }) => !isLeaving).length;
+}
+
+function countPassed({ key }: WaveChange, { members, current, regressions }: SlotFacts): number {
+  const byId = new Map(members.map((member) => [member.id, member]));
+  const regressed = new Set(regressions?.map(({ machine }) => machine));
+  return (current.changed ?? []).filter(({ machine, wave, wasWell }) => {
+    const { isUpToDate, isConnected, isLeaving, configVersion } = byId.get(machine) ?? {};
+    return wave?.change === key && wave.configVersion === configVersion && wasWell &&
+      isUpToDate && isConnected && !isLeaving && !regressed.has(machine);
+  }).length;
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Counts the reconciles that one operation on a whole set costs for each worker, on a virtual clock
+ * and without faults. The workers take turns, which is the order with the most steps.
+ *
+ * @module
+ */
+
+import { noMetrics } from "../../../cosi/engine/metrics.ts";
+import { putResource } from "../../../cosi/typed.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { createCluster, SET_SIZE } from "./cluster.ts";
+import { FIRST_VERSION, type Machine } from "./machine.ts";
+import { Oracle } from "./oracle.ts";
+import { Server } from "./server.ts";
+import { labelsOf, User } from "./user.ts";
+import { CLUSTER, STEP_MS, World } from "./world.ts";
+
+interface Operation {
+  start(user: User, workers: readonly Machine[]): Promise<unknown>;
+  isDone(user: User, worker: Machine): boolean;
+}
+
+/** The operations by name. */
+export const OPERATIONS = {
+  patch: {
+    start: (user) => user.patch("label"),
+    isDone: (user, { config }) => config === user.config,
+  },
+  upgrade: {
+    start: (user) => user.upgrade("1.12.12"),
+    isDone: (user, { version }) => version === user.version,
+  },
+  reboot: {
+    start: (user, workers) =>
+      Promise.all(workers.map((each) => user.request(each, DisruptionPurpose.REBOOT, false))),
+    isDone: (user, worker) => user.requestOf(worker) === undefined,
+  },
+  removal: {
+    start: (user, workers) => Promise.all(workers.map((each) => user.remove(each))),
+    isDone: (user, worker) => user.nodeOf(worker) === undefined,
+  },
+} satisfies Record<string, Operation>;
+
+/** This seed gives a cluster without a machine class. */
+const SEED = 2;
+/** No worker takes longer. */
+const WORKER_MS = 10 * 60_000;
+
+/**
+ * The reconciles for each worker, by controller and cause. They are counted from the first worker's end, for up
+ * to `turns` further ones: the others still wait then, which is when a rollout costs the most.
+ */
+export async function countReconciles(
+  { start, isDone }: Operation,
+  size: number,
+  turns = 3,
+): Promise<Map<string, number>> {
+  const world = new World(SEED);
+  const user = new User(world);
+  await createCluster(world, user, size);
+  await simplify(world);
+  const counts = new Map<string, number>();
+  const countCause = (controller: string, cause: string): void => {
+    const key = `${controller} ${cause}`;
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+  };
+  const server = new Server(world, new Oracle(world, user), { ...noMetrics, countCause });
+  const workers = world.machines.slice(SET_SIZE);
+  const runUntil = async (isReached: () => boolean): Promise<void> => {
+    for (const endMs = world.nowMs + (SET_SIZE + turns) * WORKER_MS; !isReached();) {
+      if (world.nowMs > endMs) throw new Error(`No progress: ${JSON.stringify(server.waits)}`);
+      world.advance();
+      await server.adapters.report();
+      await world.clock.tick(STEP_MS);
+    }
+  };
+  const countDone = (): number => workers.filter((worker) => isDone(user, worker)).length;
+  try {
+    const settledMs = world.nowMs + 60_000;
+    await runUntil(() => world.nowMs > settledMs);
+    await start(user, workers);
+    await runUntil(() => countDone() > 0);
+    const first = countDone();
+    counts.clear();
+    await runUntil(() => countDone() >= Math.min(size, first + turns));
+    return new Map([...counts].map(([name, count]) => [name, count / (countDone() - first)]));
+  } finally {
+    await server.kill();
+    await world.state.close();
+  }
+}
+
+/** Removes what a seed draws: volumes, windows, and limits above one. */
+async function simplify(world: World): Promise<void> {
+  world.volumes = [];
+  await putResource(world.state, ClusterMaintenance, { id: CLUSTER, spec: {} });
+  await putResource(world.state, Cluster, {
+    id: CLUSTER,
+    spec: { talosVersion: FIRST_VERSION },
+    annotations: { [SETTINGS.maxUnavailable.key]: "1" },
+  });
+  const { [LABEL_MACHINE_SET]: id = "", ...labels } = labelsOf(false);
+  await putResource(world.state, MachineSet, { id, labels, spec: { updateStrategy: 1 } });
+}
