@@ -25,6 +25,7 @@ import {
 } from "./compile.ts";
 import { packageDeb } from "./package_deb.ts";
 import { packageImage } from "./package_image.ts";
+import { packageNpm } from "./package_npm.ts";
 import { packageRpm } from "./package_rpm.ts";
 import { sha256 } from "./release/oci.ts";
 import { ARCHITECTURES, CLIENT_TARGETS, findLibraries } from "./release/platforms.ts";
@@ -80,7 +81,7 @@ async function writeArtifacts(out: string, way: WriteOptions["way"]): Promise<vo
     console.log(await packageDeb(out, unit, native));
   }
   console.log(await packageRpm(out, native));
-  await runTool("npm", ["pack", "--silent", "--pack-destination", out], { cwd: ROOT });
+  console.log(await packageNpm(out));
   // Helm gives its archive the same name as npm does, so it is written elsewhere first.
   const charts = join(out, "charts");
   await runTool("helm", ["package", join(ROOT, "deploy/helm/batuta"), "--destination", charts]);

@@ -25,6 +25,7 @@ import { startBackupRetention } from "./start/backups.ts";
 import { startAccess } from "./start/access.ts";
 import { startAcme } from "./start/acme.ts";
 import { type ApiPort, openApiPort } from "./start/api_port.ts";
+import type { KubernetesNode } from "../kubernetes/objects.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import { openWritePath } from "./start/change_sets.ts";
@@ -58,6 +59,8 @@ export interface Server extends Pick<ApiPort, "url" | "caPem"> {
   readonly registryPort: number | undefined;
   /** The state without authorization checks, for the program that embeds the server. */
   readonly state: StateCore;
+  /** Lists the Nodes of a cluster over the route of the Kubernetes proxy; none without a route. */
+  listNodes(cluster: string, signal: AbortSignal): Promise<readonly KubernetesNode[]>;
   /** The metrics that `/metrics` serves. */
   readonly registry: Context["registry"];
   /** The one-time link that creates the first Admin when authentication is enabled. */
@@ -210,6 +213,10 @@ async function startParts(
     ntpPort,
     registryPort,
     state,
+    listNodes: async (cluster, signal) => {
+      const target = await kubernetes.findTarget(cluster);
+      return target === undefined ? [] : await kubernetes.api.listNodes(target, { signal });
+    },
     registry: context.registry,
     stopControllers: runtime.stop,
     reloadCertificates: () => {

@@ -5,6 +5,7 @@
 import example from "../../docs/examples/cluster.yaml" with { type: "text" };
 import { join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import { createLogger, type Logger } from "../../base/log.ts";
 import { shellWord } from "../../base/shell.ts";
@@ -27,6 +28,7 @@ import {
   TALOS_VERSIONS,
 } from "./config.ts";
 import { chooseKubernetes } from "./kubernetes.ts";
+import { type ListNodes, untilNodeIsReady } from "./ready_nodes.ts";
 import { persistDisks, readSavedDisks } from "./saved_disks.ts";
 import { createScreen, type Screen, standardOutput } from "./screen.ts";
 import {
@@ -84,6 +86,7 @@ interface Lab {
   /** The server's own CA certificate; exists only with TLS. */
   readonly caFile: string;
   readonly uiUrl: string | undefined;
+  readonly listNodes: ListNodes;
   /** Rejects when the server fails. */
   readonly failed: Promise<never>;
 }
@@ -219,6 +222,7 @@ async function startLab(
     loginInstructions: describeLogin(server, ctlCommandLine()),
     caFile: join(place.directory, "api", "ca.pem"),
     uiUrl: server.uiUrl,
+    listNodes: (signal) => server.listNodes(CLUSTER, signal),
     failed: server.failed,
   };
 }
@@ -238,7 +242,7 @@ async function kernelArgs(state: State): Promise<string> {
 
 /** Shows the lab's status until an interrupt or until `--once` finishes. Returns the exit code. */
 async function show(
-  { state, endpoint }: Lab,
+  { state, endpoint, listNodes }: Lab,
   options: LabOptions,
   screen: Screen,
   stop: AbortSignal,
@@ -257,8 +261,17 @@ async function show(
       : "machines have not joined";
     console.error(`batuta: ${missed} after ${options.timeout} s`);
     for (const line of describeUnready(latest, options.machines)) console.error(`  ${line}`);
+    if (isThere) console.error("  Kubernetes lists no ready Node");
     ended.resolve(1);
   }, options.timeout * 1000);
+  const fail = (error: unknown): void => {
+    if (!watching.signal.aborted) ended.reject(error);
+  };
+  const announce = async (): Promise<void> => {
+    if (options.cluster) await untilNodeIsReady(listNodes, systemClock, watching.signal);
+    screen.print(nextStepLines(options, endpoint).join("\n"));
+    if (options.once) ended.resolve(0);
+  };
   const watch = watchLab(state, (status) => {
     latest = status;
     screen.show(status);
@@ -269,12 +282,9 @@ async function show(
       : haveJoined(status, options.machines);
     if (!isDone || isThere) return;
     isThere = true;
-    screen.print(nextStepLines(options, endpoint).join("\n"));
-    if (options.once) ended.resolve(0);
+    announce().catch(fail);
   }, watching.signal);
-  watch.catch((error) => {
-    if (!watching.signal.aborted) ended.reject(error);
-  });
+  watch.catch(fail);
   try {
     return await ended.promise;
   } finally {
@@ -302,7 +312,6 @@ function nextStepLines(options: LabOptions, endpoint: string): string[] {
     ...(cluster ? { cluster: CLUSTER } : {}),
     machines,
     ctl: ctlCommandLine(),
-    hasExamples: !isPacked(),
     // Omit --endpoint if the client uses this server by default.
     endpoint: options.auth || endpoint === `http://${DEFAULT_API_BIND}` ? "" : endpoint,
     isThrowAway: state === "memory" || state === "sqlite",

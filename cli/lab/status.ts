@@ -106,8 +106,6 @@ export interface NextSteps {
   readonly machines: number;
   /** The command that starts the client, such as `batuta ctl`. */
   readonly ctl: string;
-  /** Whether the files in `docs/examples` are available. */
-  readonly hasExamples: boolean;
   /** The value for `--endpoint`; empty if the client uses this server by default. */
   readonly endpoint: string;
   readonly isThrowAway: boolean;
@@ -115,15 +113,14 @@ export interface NextSteps {
 
 /** Lists commands that the user can try once the lab is running. */
 export function describeNextSteps(steps: NextSteps): string[] {
-  const { done, cluster, machines, ctl, hasExamples, endpoint, isThrowAway } = steps;
+  const { done, cluster, machines, ctl, endpoint, isThrowAway } = steps;
   const command = (text: string): string =>
     `  ${ctl} ${text}${endpoint === "" ? "" : ` --endpoint ${shellWord(endpoint)}`}`;
-  const apply = (file: string): string => command(`apply -f docs/examples/${file}`);
-  const more = cluster === undefined ? hasExamples ? [apply("cluster.yaml")] : [] : [
+  const more = cluster === undefined ? machines > 0 ? [command("cluster create demo")] : [] : [
     `${command(`kubeconfig ${cluster}`)} && kubectl get nodes`,
     command(`cluster status ${cluster} --watch`),
-    ...(hasExamples && machines >= 3 ? [apply("workers.yaml")] : []),
-    command(`delete cluster ${cluster}`),
+    ...(machines >= 3 ? [command(`cluster scale ${cluster} --workers 2`)] : []),
+    command(`cluster delete ${cluster}`),
   ];
   return [
     "",

@@ -106,19 +106,18 @@ Deno.test("describeNextSteps() suggests commands that match the lab's options", 
     cluster: "lab",
     machines: 3,
     ctl: "batuta ctl",
-    hasExamples: true,
     endpoint: "http://127.0.0.1:9",
     isThrowAway: true,
   };
   const lines = describeNextSteps(steps);
   assert.ok(lines.includes("  batuta ctl machine list --endpoint http://127.0.0.1:9"));
-  assert.ok(lines.some((line) => line.includes("workers.yaml")));
+  assert.ok(lines.some((line) => line.includes("cluster scale lab --workers 2")));
   assert.ok(lines.includes("Ctrl-C ends the lab and throws its state away."));
-  const packed = describeNextSteps({ ...steps, hasExamples: false, endpoint: "" });
-  assert.ok(packed.includes("  batuta ctl delete cluster lab"));
+  const packed = describeNextSteps({ ...steps, endpoint: "" });
+  assert.ok(packed.includes("  batuta ctl cluster delete lab"));
   assert.ok(!packed.some((line) => line.includes("docs/examples")));
   const { cluster: _, ...without } = steps;
   assert.ok(
-    describeNextSteps(without).some((line) => line.includes("apply -f docs/examples/cluster.yaml")),
+    describeNextSteps(without).some((line) => line.includes("cluster create demo")),
   );
 });

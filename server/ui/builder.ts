@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Builds the web UI for a server that runs from source (a checkout or the npm package).
+ * Builds the web UI for a server that runs from source, unless its npm package has the built files.
  *
  * The build starts with the server, before the permission to run programs is revoked, and finishes
  * in the background. The result is cached in `dist/` until a source file changes.
@@ -10,6 +10,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { childEnvironment } from "../../base/child_environment.ts";
@@ -22,6 +23,9 @@ const INHERITED_VARIABLES = /^(?:PATH|HOME|TMPDIR|(?:XDG|DENO|NPM_CONFIG|SSL_CER
 
 const MAX_ERROR_CHARACTERS = 2000;
 
+/** The built files in the npm package, as JSON. */
+export const PACKAGED_UI = "dist/ui.json";
+
 /** A command that prints the files as one line of JSON, and the cache of its result. */
 export interface UiBuild {
   readonly command: readonly [program: string, ...args: string[]];
@@ -30,11 +34,11 @@ export interface UiBuild {
   readonly cacheFile: string;
 }
 
-/** Returns the files of `folder`, the files inside the executable, or a build from source. */
+/** Returns the files of `folder`, those inside the executable or the package, or a build from source. */
 export function openUiSource(folder?: string): UiSource {
   if (folder !== undefined) return filesIn(folder);
   const path = (name: string): string => fileURLToPath(new URL(`../../${name}`, import.meta.url));
-  return findOwnFiles() ?? startBuild({
+  return findOwnFiles() ?? findPackagedFiles(path(PACKAGED_UI)) ?? startBuild({
     command: [
       Deno.execPath(),
       ...["run", "--quiet", `--config=${path("deno.json")}`, "--no-prompt"],
@@ -44,6 +48,13 @@ export function openUiSource(folder?: string): UiSource {
     sources: UI_SOURCES.map(path),
     cacheFile: path("dist/ui-cache"),
   });
+}
+
+function findPackagedFiles(file: string): UiSource | undefined {
+  // In a checkout, the file can only be left over from an interrupted packaging.
+  if (!import.meta.url.includes("/node_modules/") || !existsSync(file)) return undefined;
+  const json = Deno.readTextFileSync(file);
+  return sourceOf(() => JSON.parse(json));
 }
 
 /** Starts the build unless the cache is current. Requests wait for the build and report its failure. */

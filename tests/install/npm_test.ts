@@ -2,7 +2,8 @@
 // @tier full
 // @lock host-network shared
 
-import { match } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { VERSION } from "../../base/version.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
@@ -37,7 +38,8 @@ Deno.test({
   ignore,
   fn: () =>
     withFolders(async ({ clone, elsewhere }) => {
-      const file = (await runProgram("npm", ["pack", "--silent"], { cwd: clone })).trim();
+      const packing = ["task", "--quiet", "package:npm", "--out", "."];
+      const file = (await runProgram(Deno.execPath(), packing, { cwd: clone })).trim();
       const prefix = `${elsewhere}/global`;
       await runProgram("npm", ["install", "--global", "--prefix", prefix, `${clone}/${file}`]);
       match(
@@ -47,8 +49,10 @@ Deno.test({
       match(await runProgram(`${prefix}/bin/batutactl`, ["version", "--client"]), /^Client: /);
       const importing = ["-e", 'import("batuta/client").then((m) => console.log(m.createClient))'];
       match(await runProgram("node", importing, { cwd: `${prefix}/lib` }), /Function/);
-      // Use an empty cache, so that the build must fetch everything.
+      // Use an empty cache, so that the lab must fetch everything.
       await visitLab([`${prefix}/bin/batuta`], { DENO_DIR: `${elsewhere}/cache` });
+      const built = readdirSync(`${prefix}/lib/node_modules/batuta/dist`);
+      deepStrictEqual(built, ["ui.json"], "the lab has built the interface again");
       const example = `${prefix}/lib/node_modules/batuta/docs/examples/hello`;
       await runProgram(`${prefix}/bin/soul-lint`, ["--strict", example]);
       const applying = ["apply", example, "--input", `root=${elsewhere}/site`];

@@ -49,7 +49,7 @@ Deno.test(
       "Try TLS and accounts",
     );
     // tests/install/npm_test.ts runs the installation.
-    deepStrictEqual([install, more], ["npm install -g git+file://$PWD", []]);
+    deepStrictEqual([install, more], ["npm install -g --prefix ~/.local git+file://$PWD", []]);
     await using server = start(`${lab} ${CONTAINED}`);
     const link = await server.sees(/become the first:\s+(\S+)\n/);
     const [url, sum] = [
@@ -69,7 +69,7 @@ Deno.test(
     await logIn();
     await server.sees(RUNNING);
     await run(kubeconfig);
-    await within(DEADLINE_MS, "the node is ready", async () => NODE.test(await run(nodes)));
+    match(await run(nodes), NODE);
     doesNotMatch(await Deno.readTextFile(`${home}/.kube/config`), /token:|eyJ/);
     await run("batuta ctl logout");
     match(await fail("kubectl auth whoami"), /batuta ctl login/);
