@@ -28,6 +28,7 @@ import { isPublicCaBundle } from "../../rpc/stream/client_certificate.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
 import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
+import { rejectPlaceholders } from "../../talos/config/placeholders.ts";
 import { parseOverlay } from "../../talos/config/schematic_text.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
@@ -35,7 +36,8 @@ import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 
 const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
   patch: (text) =>
-    refusalOf(() => checkUserPatch(text)) ?? refusalOf(() => rejectPaddedAddresses(text)),
+    refusalOf(() => checkUserPatch(text)) ?? refusalOf(() => rejectPaddedAddresses(text)) ??
+      refusalOf(() => rejectPlaceholders(text)),
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
   overlay: (text) => refusalOf(() => parseOverlay(text)),
