@@ -27,6 +27,7 @@ import type { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts"
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { normalize } from "../../talos/config/convert/normalize.ts";
 import { parseDocuments } from "../../talos/config/documents.ts";
 import { flannelPortOf } from "../risk/config/fields.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
@@ -86,7 +87,7 @@ function awaitsCni({ applied, current }: HealthFacts): boolean {
   const { labels = {}, annotations = {} } = current?.metadata ?? {};
   if (!(LABEL_CONTROL_PLANE_ROLE in labels) || ANNOTATION_WAS_READY in annotations) return false;
   const documents = parseDocuments(applied?.spec.redactedCurrentMachineConfig ?? "");
-  return documents.length > 0 && flannelPortOf(documents) === undefined;
+  return documents.length > 0 && flannelPortOf(normalize(documents)) === undefined;
 }
 
 /** Derives the health of a machine. */

@@ -13,6 +13,7 @@ import type { ClusterConfigVersion } from "../../resources/cluster/cluster_confi
 import type { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { whyNoTalosStep } from "../../resources/talos/compatibility.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
+import { NODE_MASK_FLAG } from "../../talos/config/convert/corrections.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
 import { treeOf } from "../../talos/config/schematic_text.ts";
@@ -32,6 +33,7 @@ export function whyUnfit(
   }
   return whyNoTalosStep(seen.talos, wanted.talos) ??
     whyLosesKernelArgs(wanted, status, config) ??
+    whyStopsControllerManager(config, seen.talos, wanted.talos) ??
     whyUnreadable(config, seen.talos, wanted.talos);
 }
 
@@ -61,6 +63,21 @@ function whyLosesKernelArgs(
   return isAffected
     ? `the installer of Talos ${talos} drops the image's kernel arguments on a machine that boots ` +
       "with GRUB: choose a later Talos version"
+    : undefined;
+}
+
+/** The generator converts the flag only after the upgrade, with the next change. */
+function whyStopsControllerManager(
+  config: string,
+  running: string,
+  wanted: string,
+): string | undefined {
+  const isAffected = talosMinor(running) < 14 && talosMinor(wanted) >= 14 &&
+    configValue(config, "machine", "type") !== "worker" &&
+    configValue(config, "cluster", "controllerManager", "extraArgs", NODE_MASK_FLAG) !== undefined;
+  return isAffected
+    ? `kube-controller-manager does not start with --${NODE_MASK_FLAG} on Talos ${wanted}: ` +
+      `rename the flag to ${NODE_MASK_FLAG}-ipv4 or -ipv6 in its config patch`
     : undefined;
 }
 

@@ -28,3 +28,18 @@ Deno.test("whyUnfit() refuses an installer that drops the kernel arguments of a 
   strictEqual(why("1.14.0-rc.1", false, `${CONFIG}  install: {disk: /dev/sda}\n`), undefined);
   strictEqual(why("1.14.1", false), undefined);
 });
+
+Deno.test("whyUnfit() refuses Talos 1.14 for a control plane with --node-cidr-mask-size", () => {
+  const why = (talos: string, flag: string) =>
+    whyUnfit(
+      { version: talos, talos, schematic: "a" },
+      { talos: "1.13.1", schematic: "a" },
+      fakeResource(MachineStatus, "m", {
+        hardware: { blockdevices: [{ devPath: "/dev/sda", systemDisk: true }] },
+      }),
+      `{machine: {type: controlplane}, cluster: {controllerManager: {extraArgs: {${flag}: 25}}}}`,
+    );
+  match(why("1.14.1", "node-cidr-mask-size") ?? "", /rename the flag/);
+  strictEqual(why("1.14.1", "node-cidr-mask-size-ipv4"), undefined);
+  strictEqual(why("1.13.9", "node-cidr-mask-size"), undefined);
+});

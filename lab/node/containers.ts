@@ -3,6 +3,7 @@
 /** containerd, its registry mirrors, and the static pods of a real node. @module */
 
 import { asText, asTree, asTrees, type Tree } from "../../kubernetes/objects.ts";
+import { talosMinor } from "../../lang/version.ts";
 import type { Boot } from "../boot/boot.ts";
 import { registryEndpoints } from "../images/registry_endpoints.ts";
 import { PAUSE_IMAGE } from "../images/workload_images.ts";
@@ -28,9 +29,13 @@ runtime_type = "io.containerd.runc.v2"
 `;
 
 /** Debian's containerd is older than Talos's. Only the options of runtimes mean the same in both. */
-function runtimeOptions({ files }: Boot, documents: Documents): string {
+function runtimeOptions({ files, version }: Boot, documents: Documents): string {
+  const path = "/etc/cri/conf.d/20-customization.part";
+  // Talos 1.14 reads this file from the active configuration.
+  const active = documents.flatMap(({ value }) => asTrees(asTree(value.machine).files))
+    .find((file) => file.path === path)?.content;
   return [
-    files.get("/etc/cri/conf.d/20-customization.part") ?? "",
+    asText(talosMinor(version) >= 14 ? active : files.get(path)),
     ...ofKind(documents, "CRICustomizationConfig").map(({ content }) => asText(content)),
   ].join("\n").split(/^\s*(?=\[plugins)/m).filter((table) => /^.*\.options\]/.test(table))
     .join("\n").replaceAll("io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri");

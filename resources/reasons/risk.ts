@@ -41,6 +41,18 @@ export const RiskReason = defineReasons({
     "A machine would get a host name that another member of the cluster has or gets.",
     "Limit the patch to one machine, or use a host name pattern.",
   ),
+  AddressNotUnique: risk(
+    "A machine would get an IP address, a MAC address or a BGP router ID that another member has or gets.",
+    "Limit the patch to one machine, or use an address pool.",
+  ),
+  VolumeRemoved: risk(
+    "A volume would leave the configuration of a running machine, so pods lose access to its data.",
+    "Restore the document and its name, or move the data and acknowledge the risk.",
+  ),
+  ExtensionConfigRemoved: risk(
+    "An extension service would lose its configuration. One that needs it blocks the next boot.",
+    "Restore the document, or remove the extension and acknowledge the risk.",
+  ),
   NoMatchingAddress: risk(
     "The subnets of the configuration leave the kubelet or etcd without an address.",
     "Correct the subnet in the config patch.",

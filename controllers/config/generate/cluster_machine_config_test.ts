@@ -20,6 +20,7 @@ import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { type ConfigFacts, planClusterMachineConfig } from "./config_plan.ts";
+import { generateMember, textOf } from "./testing_member.ts";
 import { discoveryEndpointsOf, parseDocuments } from "../../../talos/config/documents.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
@@ -212,4 +213,22 @@ Deno.test("planClusterMachineConfig() names no machine after a variable that has
   const { generationError = "", hostname } = plan.kind === "write" ? plan.spec : {};
   match(generationError, /hostname-pattern.*config patch "name"/);
   strictEqual(hostname, undefined);
+});
+
+Deno.test("planClusterMachineConfig() drops an install section on contract 1.14, or refuses it", () => {
+  const generate = (fields: string) =>
+    generateMember({ contract: "v1.14", texts: [`machine: {install: {${fields}}}`] });
+  const plain = textOf(generateMember({ contract: "v1.14" }));
+  for (const fields of ["disk: /dev/vda, wipe: false", "wipe: true", "diskSelector: {type: ssd}"]) {
+    strictEqual(textOf(generate(fields)), plain);
+  }
+  match(generate("extraKernelArgs: [a]").spec.generationError, /cannot use extraKernelArgs.*"p0"/);
+});
+
+Deno.test("planClusterMachineConfig() refuses a document that Talos would ignore", () => {
+  const texts = [
+    "{apiVersion: v1alpha1, kind: KubeAuthenticationConfig, configuration: {jwt: []}}",
+  ];
+  match(generateMember({ talos: "v1.14.1", texts }).spec.generationError, /cluster contract/);
+  strictEqual(generateMember({ contract: "v1.14", texts }).spec.generationError, "");
 });

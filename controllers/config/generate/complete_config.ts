@@ -4,7 +4,7 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
-import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
+import { adviseOnConflicts, RAISE_CONTRACT } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { withServerSettings } from "../../../talos/config/generate/server_settings.ts";
 import { insertSecrets, type SecretValue } from "../../../talos/config/secret_values.ts";
@@ -12,10 +12,19 @@ import { validateConfig } from "../../../talos/config/validate/validate.ts";
 
 const HIDDEN_REASON = "the value of a secret is not valid here";
 
-function errorsOf(text: string, version: string): { path: string; message: string }[] {
-  // Mode `metal` requires an install disk, which the configuration omits from Talos 1.14 on.
-  const mode = since(parseContract(version), 14) ? "cloud" : "metal";
-  return validateConfig(text, { talosVersion: version, mode })
+/** The machine that reads a configuration. */
+export interface ConfigReader {
+  readonly talos: string;
+  readonly platform: string;
+}
+
+function errorsOf(
+  text: string,
+  { talos, platform }: ConfigReader,
+): { path: string; message: string }[] {
+  // Up to Talos 1.13 the server installs through the configuration, on any platform.
+  const mode = platform === "metal" || !since(parseContract(talos), 14) ? "metal" : "cloud";
+  return validateConfig(text, { talosVersion: talos, mode })
     .filter(({ severity }) => severity === "error")
     .map(({ path, message }) => ({ path: path === undefined ? "" : `${path}: `, message }));
 }
@@ -29,15 +38,16 @@ function errorsOf(text: string, version: string): { path: string; message: strin
 export function completeConfig(
   patched: string,
   secrets: ReadonlyMap<string, SecretValue>,
-  version: string,
+  reader: ConfigReader,
   kept?: string,
 ): { readonly text: string; readonly isOutdated: boolean } {
   const fresh = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
   const text = kept === undefined ? fresh : withServerSettings(kept, fresh);
-  const errors = errorsOf(text, version);
+  const errors = errorsOf(text, reader);
+  if (errors.length === 0 && kept === undefined) checkAuthentication(patched);
   if (errors.length === 0) return { text, isOutdated: text !== fresh };
   // A message may quote any part of a value, so it is shown only if it also occurs without values.
-  const safe = fresh === patched ? errors : errorsOf(patched, version);
+  const safe = fresh === patched ? errors : errorsOf(patched, reader);
   const messages = new Set(safe.map(({ message }) => message));
   const advice = adviseOnConflicts(loadConfig(patched));
   const reasons = errors.map(({ path, message }) =>
@@ -45,4 +55,15 @@ export function completeConfig(
     (advice.has(message) ? ` (${advice.get(message)})` : "")
   );
   throw new CodedError("invalidArgument", `Cannot generate configuration: ${reasons.join("; ")}`);
+}
+
+/** Talos accepts the document, but uses it only together with KubeAPIServerConfig. */
+function checkAuthentication(config: string): void {
+  if (!/^kind: KubeAuthenticationConfig$/m.test(config)) return;
+  if (/^kind: Kube(?:APIServer|let)Config$/m.test(config)) return;
+  throw new CodedError(
+    "invalidArgument",
+    "Cannot generate configuration: Talos ignores KubeAuthenticationConfig while the API server " +
+      `has the v1alpha1 form; ${RAISE_CONTRACT}`,
+  );
 }

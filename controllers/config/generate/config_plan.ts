@@ -111,6 +111,10 @@ export function planClusterMachineConfig(
   const login = factoryLoginOf(facts.factory, since(parseContract(version.spec.version), 12));
   const own = login.patches.map((patch) => JSON.stringify(patch));
   const values = new Map([...found, ...login.secrets, ...facts.site?.secrets ?? []]);
+  const upgradedTo = talosOfMachine(facts);
+  // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
+  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version);
+  const talos = isNewer ? upgradedTo : version.spec.version;
   const generateWith = (texts: readonly string[]): string =>
     generate(machine, { secrets, version, joinConfig }, [...own, ...texts], {
       address: addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint),
@@ -118,18 +122,16 @@ export function planClusterMachineConfig(
       layout: facts.settings.secretDocuments,
       hasPodAdmin: hasPodAdmin(facts.cluster?.metadata),
       image,
+      talos,
       disk,
       site: facts.site?.settings,
       isEncrypted: facts.cluster?.spec.features?.diskEncryption === true,
       hasEmbeddedDiscovery: usesEmbeddedDiscovery(facts.cluster, version),
       isDiscoverable: facts.cluster?.spec.features?.disablePublicDiscoveryService !== true,
     });
-  const upgradedTo = talosOfMachine(facts);
-  // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
-  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version);
-  const talos = isNewer ? upgradedTo : version.spec.version;
+  const platform = genOptions?.spec.installImage?.platform ?? "";
   const complete = (texts: readonly string[], kept?: string) =>
-    completeConfig(generateWith(texts), values, talos, kept);
+    completeConfig(generateWith(texts), values, { talos, platform }, kept);
   return planWrite(machine, { ...facts, secrets, version, patches }, disk, complete);
 }
 
@@ -227,6 +229,7 @@ function generate(
     readonly layout: Layout | undefined;
     readonly hasPodAdmin: boolean;
     readonly image: string;
+    readonly talos: string;
     readonly disk: string;
     readonly site: SiteSettings | undefined;
     readonly isEncrypted: boolean;
@@ -264,7 +267,10 @@ function generate(
     : [];
   const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
   const all = [...join, ...discovery, ...moved, ...content, ...own];
-  const applied = apply(base, all, initialVersion !== "");
+  const applied = apply(base, all, {
+    isRaised: initialVersion !== "",
+    minor: talosMinor(install.talos),
+  });
   const merged = install.hasPodAdmin ? withPodAdmin(applied) : applied;
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
   checkHostname(patched);

@@ -11,7 +11,10 @@ import {
   separateVolumesOf,
   SYSTEM_VOLUMES,
 } from "../../../talos/config/encryption.ts";
-import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
+import {
+  applyConvertedPatches,
+  type ConvertOptions,
+} from "../../../talos/config/convert/convert.ts";
 
 const ENCRYPTION = `{provider: luks2, keys: [{slot: 0, kms: {endpoint: "${KMS_ENDPOINT}"}}]}`;
 
@@ -34,16 +37,16 @@ function volumePatch(name: string): string {
 export function applyWithEncryption(
   base: string,
   patches: readonly string[],
-  isRaised = false,
+  options: ConvertOptions = {},
 ): string {
   let system = SYSTEM_VOLUMES.map(mainPatch);
-  let config = applyConvertedPatches(base, [...system, ...patches], isRaised);
+  let config = applyConvertedPatches(base, [...system, ...patches], options);
   let documents = parseDocuments(config);
   // Talos refuses a volume with keys in both forms, so the server's key joins the user's document.
   const inDocuments = encryptedVolumes(documents.filter(({ kind }) => kind === "VolumeConfig"));
   if (SYSTEM_VOLUMES.some((name) => inDocuments.has(name))) {
     system = SYSTEM_VOLUMES.map((name) => (inDocuments.has(name) ? volumePatch : mainPatch)(name));
-    config = applyConvertedPatches(base, [...system, ...patches], isRaised);
+    config = applyConvertedPatches(base, [...system, ...patches], options);
     documents = parseDocuments(config);
   }
   const encrypted = encryptedVolumes(documents);
@@ -59,5 +62,5 @@ export function applyWithEncryption(
     .filter((name) => !encrypted.get(name)?.some(({ slot }) => slot === 0))
     .map(volumePatch);
   if (separate.length === 0) return config;
-  return applyConvertedPatches(base, [...system, ...separate, ...patches], isRaised);
+  return applyConvertedPatches(base, [...system, ...separate, ...patches], options);
 }

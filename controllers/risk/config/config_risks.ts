@@ -5,13 +5,15 @@
 import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
 import type { Risk } from "../risk.ts";
 import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
-import { findSubnetOverlaps, findUnmatchedSubnets } from "./node_addresses.ts";
+import { findSubnetOverlaps, findUnmatchedSubnets, predictNodeIps } from "./node_addresses.ts";
 import { findNodeRisks } from "./node_change.ts";
 import type { NodeFacts } from "./node_facts.ts";
 import { duplicateNameRisk } from "./node_name.ts";
+import { findRemovalRisks } from "./removals.ts";
 import { findRollbackRisks } from "./rollback_risks.ts";
 import { findSettingRisks, RUNNING_FLANNEL } from "./settings.ts";
 import type { ConfigSummary } from "./summary.ts";
+import { type SharedValue, sharedValueRisk } from "./unique_values.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
 import {
   type ActualVolume,
@@ -40,6 +42,8 @@ export interface ConfigRiskFacts {
   readonly node?: NodeFacts;
   /** The wanted node name, if another member has or wants it. */
   readonly takenName?: string | undefined;
+  /** The new addresses and IDs of the machine that another member has or wants. */
+  readonly shared?: readonly SharedValue[];
   /** The machine has reported an image without a PCR signing key. */
   readonly isUnsigned?: boolean;
   /** The server makes the change by itself, so it is not excused as a user's revert. */
@@ -59,6 +63,26 @@ function findValueRisks({ wanted, applied, volumes }: ConfigRiskFacts): Risk[] {
     ...wanted.unusable.filter((value) => isFatal(value) || !known.has(keyOfValue(value))),
     ...wanted.unusableSecrets.filter((value) => isFatal(value) || !hasSameSecrets),
   ].map(riskOfValue);
+}
+
+/** A new machine may share a value that its set shares already, unless that is its node IP. */
+function findSharingRisks(
+  { wanted, applied, volumes, node, shared = [] }: ConfigRiskFacts,
+): Risk[] {
+  if (shared.length === 0) return [];
+  const own = volumes && applied;
+  const nodeIps = predictNodeIps(wanted.addressing, own?.addressing, node?.addresses ?? []);
+  return shared.flatMap((each) => {
+    const risk = sharedValueRisk(each, nodeIps);
+    const isCommon = each.holders > 1 && applied?.uniqueValues.includes(each.value);
+    return isCommon && !risk.isCertain ? [] : risk;
+  });
+}
+
+/** A rollback returns to a configuration that worked without the documents. */
+function findRemovals({ wanted, applied, volumes, isRollback }: ConfigRiskFacts): Risk[] {
+  if (!applied || !volumes || isRollback) return [];
+  return findRemovalRisks(wanted.needed, applied.needed);
 }
 
 /** Lists the risks that the wanted configuration adds to those that the machine has already. */
@@ -89,6 +113,8 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
       })
       : [],
     ...takenName === undefined ? [] : [duplicateNameRisk(takenName)],
+    ...findSharingRisks(facts),
+    ...findRemovals(facts),
     ...own && node ? findNodeRisks(wanted, own, node) : [],
     ...findUnmatchedSubnets(wanted.addressing, own?.addressing, node?.addresses ?? []),
     ...findSubnetOverlaps(wanted.addressing, applied?.addressing),

@@ -37,7 +37,8 @@ Deno.test("a volume must keep its encryption and one stored key, in every form",
   match(risksOf([salted], [salted.replace("true", "false")]), /would keep none/);
   const ext4 = document("UserVolumeConfig", "name: data, filesystem: {type: ext4}");
   match(risksOf([USER_VOLUME], [ext4]), /^refused: Talos cannot convert u-data from xfs to ext4/);
-  strictEqual(risksOf([], [salted]) + risksOf([salted], []), "");
+  strictEqual(risksOf([], [salted]), "");
+  match(risksOf([salted], []), /^doubtful: the UserVolumeConfig "data" is removed[^\n]*$/);
 });
 
 Deno.test("moving a key to another document, or fixing what a disk never got, is no risk", () => {

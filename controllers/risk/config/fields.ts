@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the settings of a configuration for the risk checks. @module */
+/** Reads the settings of a normalized configuration for the risk checks. @module */
 
-import type { ConfigDocument } from "../../../talos/config/documents.ts";
+import type { NormalDocument } from "../../../talos/config/convert/normalize.ts";
 import { REDACTED_VALUE } from "../../../talos/config/schema/scalars.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { pick } from "../../../talos/config/validate/checks.ts";
 
-/** The documents of one configuration. */
-export type Documents = readonly ConfigDocument[];
+/** The documents of one normalized configuration. */
+export type Documents = readonly NormalDocument[];
 
 /** The value at a path in the first document of a kind. */
 export function valueOf(documents: Documents, kind: string, path: string): unknown {
   return pick(documents.find((document) => document.kind === kind)?.value, path);
+}
+
+/** The path of a document's field as the configuration has it. */
+export function writtenPathOf(documents: Documents, kind: string, field: string): string {
+  return documents.find((each) => each.kind === kind)?.origins?.[field] ?? `${kind}.${field}`;
 }
 
 /** The value at a path in the v1alpha1 document. */
@@ -39,23 +44,17 @@ export function isControlPlane(documents: Documents): boolean {
 /** The values of a kube-apiserver flag from `extraArgs`. */
 export function apiServerFlagOf(documents: Documents, flag: string): string[] {
   return textsOf(
-    valueOf(documents, "KubeAPIServerConfig", `extraArgs.${flag}`) ??
-      mainValueOf(documents, `cluster.apiServer.extraArgs.${flag}`),
+    valueOf(documents, "KubeAPIServerConfig", `extraArgs.${flag}`),
   );
 }
 
 /** The UDP port of the Flannel that a control plane deploys: 0 if it has none, absent without Flannel. */
 export function flannelPortOf(documents: Documents): number | undefined {
   const backend = valueOf(documents, "KubeFlannelCNIConfig", "backendType");
-  if (backend !== undefined) {
-    const port = Number(valueOf(documents, "KubeFlannelCNIConfig", "backendPort") ?? 0);
-    // Without a port, the kernel's default for VXLAN applies.
-    return port || (backend === "vxlan" ? 8472 : 0);
-  }
-  const network = mainValueOf(documents, "cluster.network");
-  return network !== undefined && (pick(network, "cni.name") ?? "flannel") === "flannel"
-    ? 4789
-    : undefined;
+  if (backend === undefined) return undefined;
+  const port = Number(valueOf(documents, "KubeFlannelCNIConfig", "backendPort") ?? 0);
+  // Without a port, the kernel's default for VXLAN applies.
+  return port || (backend === "vxlan" ? 8472 : 0);
 }
 
 const NETWORK_DEFAULTS = {
@@ -67,8 +66,7 @@ const NETWORK_DEFAULTS = {
 /** A setting of the cluster's network, or its default. */
 export function networkOf(documents: Documents, field: keyof typeof NETWORK_DEFAULTS): string[] {
   const values = textsOf(
-    valueOf(documents, "KubeNetworkConfig", field) ??
-      mainValueOf(documents, `cluster.network.${field}`),
+    valueOf(documents, "KubeNetworkConfig", field),
   );
   return values.length > 0 ? values : [NETWORK_DEFAULTS[field]];
 }
@@ -79,8 +77,7 @@ export const FLANNEL = "kube-flannel";
 /** The DaemonSets that a control plane deploys. */
 export function addonsOf(documents: Documents): string[] {
   if (!isControlPlane(documents)) return [];
-  const hasProxy = valueOf(documents, "KubeProxyConfig", "enabled") !== false &&
-    mainValueOf(documents, "cluster.proxy.disabled") !== true;
+  const hasProxy = valueOf(documents, "KubeProxyConfig", "enabled") !== false;
   return [
     ...flannelPortOf(documents) === undefined ? [] : [FLANNEL],
     ...hasProxy ? ["kube-proxy"] : [],

@@ -12,7 +12,7 @@ import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
-import { type Documents, mainValueOf, valueOf } from "./fields.ts";
+import { type Documents, valueOf } from "./fields.ts";
 
 const APID_PORT = 50000;
 /** The usual UDP ports of VXLAN, Geneve and WireGuard overlays. */
@@ -75,14 +75,12 @@ export function firewallOf(documents: Documents): Firewall {
   return {
     blocksByDefault: valueOf(documents, "NetworkDefaultActionConfig", "ingress") === "block",
     rules,
-    hasKubeSpan: valueOf(documents, "KubeSpanConfig", "enabled") === true ||
-      mainValueOf(documents, "machine.network.kubespan.enabled") === true,
+    hasKubeSpan: valueOf(documents, "KubeSpanConfig", "enabled") === true,
     hasGrpcTunnel: /[?&]grpc_tunnel=(?:true|y)(?:&|$)/.test(
       String(valueOf(documents, "SideroLinkConfig", "apiUrl")),
     ),
     apiServerPort: Number(
-      valueOf(documents, "KubeAPIServerConfig", "apiPort") ??
-        mainValueOf(documents, "cluster.controlPlane.localAPIServerPort") ?? 0,
+      valueOf(documents, "KubeAPIServerConfig", "apiPort") ?? 0,
     ) || 6443,
   };
 }

@@ -46,6 +46,7 @@ import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
+import { findSharedValues } from "./unique_values.ts";
 import { riskOfValue } from "./values.ts";
 import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
@@ -193,6 +194,13 @@ export async function readConfigRisks(
     node: await readNodeFacts(machine, reader),
     runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
     takenName: await findTakenName(machine, wanted.naming, reader),
+    shared: await findSharedValues(
+      machine,
+      wanted.uniqueValues.filter((value) =>
+        !isConfigured(status) || !applied?.uniqueValues.includes(value)
+      ),
+      reader,
+    ),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
   return [...risks, ...await readVirtualIpRisks(machine, wanted, running, reader)];

@@ -47,17 +47,16 @@ export function addressingOf(documents: Documents): Addressing {
     .flatMap((device) => [device, ...pickList(device, "vlans")]);
   const ofKinds = (pattern: RegExp) =>
     documents.filter(({ kind }) => pattern.test(kind)).map(({ value }) => value);
-  const both = (kind: string, path: string) =>
-    textsOf(valueOf(documents, kind, path) ?? mainValueOf(documents, `machine.kubelet.${path}`));
+  const texts = (kind: string, path: string) => textsOf(valueOf(documents, kind, path));
   const etcd = (field: string) =>
     isControlPlane(documents) ? textsOf(mainValueOf(documents, `cluster.etcd.${field}`)) : [];
   return {
     filters: {
-      [NODE_IP]: both("KubeNodeConfig", NODE_IP),
+      [NODE_IP]: texts("KubeNodeConfig", NODE_IP),
       [ETCD_ADVERTISED]: [...etcd("advertisedSubnets"), ...etcd("subnet")],
       "etcd.listenSubnets": etcd("listenSubnets"),
     },
-    fixed: both("KubeletConfig", "extraArgs.node-ip").flatMap((text) => text.split(",")),
+    fixed: texts("KubeletConfig", "extraArgs.node-ip").flatMap((text) => text.split(",")),
     podSubnets: networkOf(documents, "podSubnets"),
     serviceSubnets: networkOf(documents, "serviceSubnets"),
     statics: textsOf([
@@ -190,11 +189,20 @@ function nodeIpsOf(config: Addressing, ips: Texts): string[] {
     .filter((ip, at, all) => all.findIndex((other) => isV6(other) === isV6(ip)) === at);
 }
 
+/** The node IPs that a machine has after a change. */
+export function predictNodeIps(
+  wanted: Addressing,
+  applied: Addressing | undefined,
+  reported: Texts,
+): string[] {
+  return nodeIpsOf(wanted, predict(wanted, applied, reported));
+}
+
 /** Reports that a registered Node loses one of its node IPs. A second address family is no loss. */
 export function findNodeIpRisks(wanted: Addressing, applied: Addressing, reported: Texts): Risk[] {
   if (hasSecrets(wanted) || hasSecrets(applied)) return [];
   const before = nodeIpsOf(applied, reported.map(ipOf));
-  const after = nodeIpsOf(wanted, predict(wanted, applied, reported));
+  const after = predictNodeIps(wanted, applied, reported);
   if (before.every((ip) => after.includes(ip))) return [];
   if (findUnmatchedSubnets(wanted, applied, reported).some(({ isCertain }) => isCertain)) return [];
   return [{

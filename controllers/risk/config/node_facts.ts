@@ -28,12 +28,13 @@ export const NODE_SOURCES = lookup(
   MachineStatus,
 );
 
-type Reader = ReaderOf<{ node: typeof NODE_SOURCES }>;
+/** Reads the types of {@linkcode NODE_SOURCES}. */
+export type NodeReader = ReaderOf<{ node: typeof NODE_SOURCES }>;
 
 /** Reads the facts of one machine. */
 export async function readNodeFacts(
   { metadata: { id, labels } }: Labelled,
-  reader: Reader,
+  reader: NodeReader,
 ): Promise<NodeFacts> {
   const bootstrap = await reader.find(ClusterBootstrapStatus, labels[LABEL_CLUSTER] ?? "");
   const { nodename = "" } = (await reader.find(ClusterMachineIdentity, id))?.spec ?? {};
@@ -46,7 +47,7 @@ export async function readNodeFacts(
 export async function findTakenName(
   { metadata: { id, labels } }: Labelled,
   wanted: Naming,
-  reader: Reader,
+  reader: NodeReader,
 ): Promise<string | undefined> {
   const name = nodeNameOf(wanted);
   if (!name || name === (await reader.find(ClusterMachineIdentity, id))?.spec.nodename) return;

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { Risk } from "../risk.ts";
-import { type Documents, isHidden, mainValueOf, textsOf, valueOf } from "./fields.ts";
+import { type Documents, isHidden, textsOf, valueOf } from "./fields.ts";
 
 /** The settings that decide the node name. */
 export interface Naming {
@@ -18,15 +18,12 @@ export interface Naming {
 /** Reads the naming settings of a configuration. */
 export function namingOf(documents: Documents): Naming {
   const [hostname] = textsOf(
-    valueOf(documents, "HostnameConfig", "hostname") ??
-      mainValueOf(documents, "machine.network.hostname"),
+    valueOf(documents, "HostnameConfig", "hostname"),
   );
   return {
     hostname,
-    isStable: valueOf(documents, "HostnameConfig", "auto") === "stable" ||
-      mainValueOf(documents, "machine.features.stableHostname") === true,
-    hasDomain: valueOf(documents, "KubeNodeConfig", "registerWithFQDN") === true ||
-      mainValueOf(documents, "machine.kubelet.registerWithFQDN") === true,
+    isStable: valueOf(documents, "HostnameConfig", "auto") === "stable",
+    hasDomain: valueOf(documents, "KubeNodeConfig", "registerWithFQDN") === true,
   };
 }
 

@@ -116,9 +116,7 @@ const SETTINGS: readonly Setting[] = [{
   loss: "kube-proxy and the CNI keep calling the old port, and lose the Kubernetes API",
   advice: "keep the port, or point kube-proxy and the CNI at another endpoint first",
   read(documents) {
-    const old = mainValueOf(documents, "machine.features.kubePrism");
-    const port = valueOf(documents, "KubePrismConfig", "port") ??
-      (pick(old, "enabled") === true ? pick(old, "port") || 7445 : undefined);
+    const port = valueOf(documents, "KubePrismConfig", "port");
     return [port === undefined ? "off" : `port ${port}`];
   },
   allows: ([before]) => before === "off",
@@ -127,8 +125,7 @@ const SETTINGS: readonly Setting[] = [{
   loss: "running CoreDNS pods keep asking the host, so pods resolve no outside name",
   advice: "keep the setting, or restart CoreDNS as soon as its nodes have the change",
   read(documents) {
-    const dns = valueOf(documents, "ResolverConfig", "hostDNS") ??
-      mainValueOf(documents, "machine.features.hostDNS");
+    const dns = valueOf(documents, "ResolverConfig", "hostDNS");
     return [pick(dns, "enabled") && pick(dns, "forwardKubeDNSToHost") ? "on" : "off"];
   },
   allows: ([before]) => before === "off",

@@ -2,6 +2,7 @@
 
 /** Reduces a configuration to the few facts that the risk checks compare. @module */
 
+import { normalize } from "../../../talos/config/convert/normalize.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
@@ -10,8 +11,10 @@ import { addonsOf, flannelPortOf, isControlPlane } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
 import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
+import { type NeededDocument, neededDocumentsOf } from "./removals.ts";
 import { type Versions, versionsOf } from "./rollback_risks.ts";
 import { type Settings, settingsOf } from "./settings.ts";
+import { uniqueValuesOf } from "./unique_values.ts";
 import { findUnusableValues, type UnusableValue } from "./values.ts";
 import { type ConfiguredVolumes, volumesOf } from "./volumes.ts";
 
@@ -27,6 +30,8 @@ export interface ConfigSummary {
   readonly naming: Naming;
   readonly addressing: Addressing;
   readonly node: NodeMetadata;
+  readonly uniqueValues: readonly string[];
+  readonly needed: readonly NeededDocument[];
   readonly flannelPort: number | undefined;
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
@@ -42,7 +47,8 @@ const BY_DATA = new WeakMap<Uint8Array, ConfigSummary>();
 export function summarizeRedacted(redacted: string): ConfigSummary {
   const known = BY_TEXT.get(redacted);
   if (known !== undefined) return known;
-  const documents = documentsOf(redacted) ?? [];
+  const written = documentsOf(redacted) ?? [];
+  const documents = normalize(written);
   const summary = {
     redacted,
     isControlPlane: isControlPlane(documents),
@@ -53,7 +59,9 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     addons: addonsOf(documents),
     naming: namingOf(documents),
     addressing: addressingOf(documents),
-    node: nodeMetadataOf(documents),
+    node: nodeMetadataOf(written),
+    uniqueValues: uniqueValuesOf(documents),
+    needed: neededDocumentsOf(documents),
     flannelPort: flannelPortOf(documents),
     unusable: findUnusableValues(documents),
     unusableSecrets: [],
@@ -70,7 +78,7 @@ export function summarize(config: Uint8Array): ConfigSummary {
   let summary = summarizeRedacted(redactedText(config));
   const text = new TextDecoder().decode(config);
   if (summary.redacted !== "" && (secretsHeaderOf(text) !== "" || text.includes("passphrase"))) {
-    summary = withSecrets(summary, parseDocuments(text));
+    summary = withSecrets(summary, normalize(parseDocuments(text)));
   }
   BY_DATA.set(config, summary);
   return summary;

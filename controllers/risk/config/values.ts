@@ -6,6 +6,7 @@ import { posix } from "node:path";
 import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
 import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { MOVES } from "../../../talos/config/convert/moves.ts";
 import { encryptedVolumes, fieldsOf, isServerKey } from "../../../talos/config/encryption.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
@@ -17,6 +18,7 @@ import {
   mainValueOf,
   textsOf,
   valueOf,
+  writtenPathOf,
 } from "./fields.ts";
 import {
   AUDIT_POLICY,
@@ -39,21 +41,19 @@ function failing(mismatches: readonly Mismatch[], loss: string): UnusableValue[]
   return mismatches.map((each) => ({ ...each, loss, isCertain: each.mayBeNewer !== true }));
 }
 
-/** Checks a setting in the v1alpha1 document, and in the document that replaces it in Talos 1.14. */
-function checkBoth(documents: Documents, shape: Shape, old: string, kind: string, field: string) {
-  return [
-    ...check(shape, mainValueOf(documents, old), old),
-    ...check(shape, valueOf(documents, kind, field), `${kind}.${field}`),
-  ];
+function checkField(documents: Documents, shape: Shape, kind: string, field: string): Mismatch[] {
+  return check(shape, valueOf(documents, kind, field), writtenPathOf(documents, kind, field));
 }
 
 function findIgnoredAddresses(documents: Documents): UnusableValue[] {
+  const servers = [valueOf(documents, "ResolverConfig", "nameservers") ?? []].flat()
+    .map((server) => pick(server, "address") ?? "");
+  const clusterDns = valueOf(documents, "KubeletConfig", "clusterDNS");
   const hosts = [mainValueOf(documents, "machine.network.extraHostEntries") ?? []].flat();
   return Object.entries({
-    "machine.network.nameservers": mainValueOf(documents, "machine.network.nameservers"),
+    [writtenPathOf(documents, "ResolverConfig", "nameservers")]: servers,
     "machine.network.extraHostEntries": hosts.map((entry) => pickText(entry, "ip")),
-    "machine.kubelet.clusterDNS": mainValueOf(documents, "machine.kubelet.clusterDNS"),
-    "KubeletConfig.clusterDNS": valueOf(documents, "KubeletConfig", "clusterDNS"),
+    [writtenPathOf(documents, "KubeletConfig", "clusterDNS")]: clusterDns,
   }).flatMap(([path, addresses]) =>
     textsOf(addresses).filter((text) => !isHidden(text) && canonicalAddress(text) === undefined)
       .map((text) => ({
@@ -86,30 +86,15 @@ function findBadFiles(documents: Documents): Mismatch[] {
 function findBadAdmission(documents: Documents): Mismatch[] {
   const disabled = apiServerFlagOf(documents, "disable-admission-plugins");
   if (disabled.some((names) => names.includes("PodSecurity"))) return [];
-  return [
-    ...pickList(mainValueOf(documents, "cluster.apiServer"), "admissionControl"),
-    ...documents.filter(({ kind }) => kind === "KubeAdmissionControlConfig").map(({ value }) =>
-      value
-    ),
-  ].filter((plugin) => pick(plugin, "name") === "PodSecurity")
-    .flatMap((plugin) => check(POD_SECURITY, pick(plugin, "configuration"), "PodSecurity"));
+  return documents
+    .filter(({ kind, name }) => kind === "KubeAdmissionControlConfig" && name === "PodSecurity")
+    .flatMap(({ value }) => check(POD_SECURITY, value.configuration, "PodSecurity"));
 }
 
 function findControlPlaneValues(documents: Documents): UnusableValue[] {
-  const audit = checkBoth(
-    documents,
-    AUDIT_POLICY,
-    "cluster.apiServer.auditPolicy",
-    "KubeAuditPolicyConfig",
-    "configuration",
-  );
-  const resources = Object.entries({
-    apiServer: "KubeAPIServerConfig",
-    controllerManager: "KubeControllerManagerConfig",
-    scheduler: "KubeSchedulerConfig",
-  }).flatMap(([name, kind]) =>
-    checkBoth(documents, RESOURCES, `cluster.${name}.resources`, kind, "resources")
-  );
+  const audit = checkField(documents, AUDIT_POLICY, "KubeAuditPolicyConfig", "configuration");
+  const resources = ["KubeAPIServerConfig", "KubeControllerManagerConfig", "KubeSchedulerConfig"]
+    .flatMap((kind) => checkField(documents, RESOURCES, kind, "resources"));
   return [
     ...failing([...audit, ...resources], "the control plane does not start after its next reboot"),
     ...failing(findBadAdmission(documents), "kube-apiserver does not start"),
@@ -135,13 +120,7 @@ function findProxiedKms(documents: Documents): Mismatch[] {
 
 /** Lists the unusable values of a configuration. It skips those that redaction has hidden. */
 export function findUnusableValues(documents: Documents): UnusableValue[] {
-  const kubelet = checkBoth(
-    documents,
-    KUBELET,
-    "machine.kubelet.extraConfig",
-    "KubeletConfig",
-    "config",
-  );
+  const kubelet = checkField(documents, KUBELET, "KubeletConfig", "config");
   return [
     ...findIgnoredAddresses(documents),
     ...failing(findBadFiles(documents), "the machine does not finish its next boot"),
@@ -154,8 +133,10 @@ export function findUnusableValues(documents: Documents): UnusableValue[] {
   ];
 }
 
-/** Identifies a value without its position in a list, which unrelated changes can shift. */
-export function keyOfValue({ path, problem }: Mismatch): string {
+/** Identifies a value in either form, and without its position in a list, which other changes shift. */
+export function keyOfValue({ path: written, problem }: Mismatch): string {
+  const move = MOVES.find(({ kind, to }) => written.startsWith(`${kind}.${to}`));
+  const path = move ? written.replace(`${move.kind}.${move.to}`, move.from) : written;
   return `${path.replace(/\[\d+\]/g, "[]")} ${problem}`;
 }
 

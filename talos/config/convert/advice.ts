@@ -5,7 +5,7 @@
 import type { ConfigModel } from "../config_load.ts";
 import { isForbidden } from "../patch/forbidden.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { pick } from "../validate/checks.ts";
+import { pick, pickEntries } from "../validate/checks.ts";
 import { findConflicts } from "../validate/conflicts.ts";
 
 function withoutEquivalent(kind: string): string {
@@ -27,19 +27,33 @@ const ADVICE: Readonly<Record<string, string>> = {
     "remove the field, and name a discovery service in a DiscoveryServiceConfig document",
 };
 
+/** How a cluster gets the documents of Talos 1.14. */
+export const RAISE_CONTRACT = 'raise the cluster\'s contract with "batuta ctl cluster contract"';
+
+const NO_INSTALL_DISK = "either install disk or diskSelector should be defined";
+
 /** The advice for each conflict, by the message of its validation error. */
 export function adviseOnConflicts(model: ConfigModel): ReadonlyMap<string, string> {
   const main = model.find(({ kind }) => kind === MAIN_KIND)?.value;
-  return new Map(
-    findConflicts(model).map(({ kind, path, message }) => {
+  const isOld = !model.some(({ kind }) => kind === "KubeNetworkConfig" || kind === "KubeletConfig");
+  const install = pickEntries(main, "machine.install").map(([field]) => field).join(", ");
+  return new Map([
+    [
+      NO_INSTALL_DISK,
+      `from contract 1.14 on the server installs Talos, and cannot use ${install}; set ` +
+      "kernel arguments and extensions in the machine's or the cluster's image settings",
+    ],
+    ...findConflicts(model).map(({ kind, path, message }): [string, string] => {
+      if (isOld && kind.startsWith("Kube") && !isForbidden(kind)) {
+        return [message, `a setting of ${kind} has no v1alpha1 form; ${RAISE_CONTRACT}`];
+      }
       const special = Object.entries(ADVICE)
         .filter(([field]) => field.startsWith(`${path}.`) && pick(main, field) !== undefined)
         .map(([field, advice]) => `${field}: ${advice}`);
       const general = isForbidden(kind)
         ? `remove ${path} from the patch, because the server manages it`
-        : `move ${path} into a document with "apiVersion: v1alpha1" and "kind: ${kind}"` +
-          (path === "machine.network.hostname" ? ', with "auto: off"' : "");
+        : `move ${path} into a document with "apiVersion: v1alpha1" and "kind: ${kind}"`;
       return [message, special.join("; ") || general];
     }),
-  );
+  ]);
 }

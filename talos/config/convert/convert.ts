@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Applies patches in the v1alpha1 form to a configuration of Talos 1.14, which has a document for
- * most settings and refuses both forms together.
+ * Applies patches of either form to a configuration of any contract. Talos 1.14 has a document for
+ * most settings and refuses the v1alpha1 form next to it; older versions lack the documents.
  *
- * Nothing is converted unless Talos would refuse the plain result, so a valid configuration never
- * changes. A field without an equivalent stays, and validation then reports its conflict.
+ * The settings in question are moved into their documents and patched there. Documents that the
+ * configuration did not have then move back. Nothing is converted if Talos accepts the plain result
+ * and does what the patches say. A setting without an equivalent stays, and validation reports it.
  *
  * @module
  */
@@ -14,69 +15,142 @@ import { codeOf } from "../../../base/errors.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "../config_load.ts";
 import type { DeleteSelector } from "../patch/delete.ts";
 import { mergePatch, parsePatch, patchConfig, type StrategicPart } from "../patch/patch.ts";
-import { MAIN_KIND } from "../schema/schema.ts";
-import { pick, pickList, pickText } from "../validate/checks.ts";
-import { findConflicts } from "../validate/conflicts.ts";
-import { type Draft, draftOf, put, read, removeKind, take, takeAt } from "./draft.ts";
-import { KUBELET_MOVES, MOVES } from "./moves.ts";
+import { documentType, MAIN_KIND } from "../schema/schema.ts";
+import { CONTROL_PLANE_KINDS, findConflicts } from "../validate/conflicts.ts";
+import { correct } from "./corrections.ts";
+import { type Draft, draftOf, isControlPlane, put, read, removeKind, take } from "./draft.ts";
+import { ADMISSION, ADMISSION_KIND, CONTROL_PLANE_ROLE, MOVES } from "./moves.ts";
+import { convertSwitches, moveFields, type Targets, toDocuments } from "./to_documents.ts";
+import { EXCLUSIVE_KINDS, hasFields, toFields } from "./to_fields.ts";
 
-/** The kinds that fields are converted to. */
-type Targets = ReadonlySet<string>;
+/** What the patches are applied for. */
+export interface ConvertOptions {
+  /** The contract was raised, so a patch may delete a default that no longer exists. */
+  readonly isRaised?: boolean;
+  /** The minor version of the Talos that reads the result. By default the newest. */
+  readonly minor?: number;
+}
 
-const ADMISSION = "cluster.apiServer.admissionControl";
-const ADMISSION_KIND = "KubeAdmissionControlConfig";
-const CONTROL_PLANE_ROLE = "node-role.kubernetes.io/control-plane";
+/** Deleting one of these documents turns off what the v1alpha1 form has on by default. */
+const DEFAULT_FEATURES: ReadonlySet<string> = new Set([
+  "DiscoveryServiceConfig",
+  "KubeFlannelCNIConfig",
+  "KubePrismConfig",
+  ADMISSION_KIND,
+]);
+
+/** Both replace `cluster.network`. */
+const NETWORK_KINDS = ["KubeNetworkConfig", "KubeFlannelCNIConfig"];
 
 /**
  * Applies patches in their order; the last one wins, whichever form it has.
  *
- * @param isRaised The patches may be written for an older contract, so they are converted to the
- *   documents of any contract, and may delete a default that no longer exists.
  * @throws CodedError `invalidArgument` for a patch that cannot be read or applied.
  */
 export function applyConvertedPatches(
   config: string,
   texts: readonly string[],
-  isRaised = false,
+  { isRaised = false, minor = Infinity }: ConvertOptions = {},
 ): string {
   const patches = texts.map(parsePatch);
   const lists = patches.flatMap((patch) => patch.form === "strategic" ? [patch.parts] : []);
-  const hasDocuments = isRaised || /^kind: Kube(?:Cluster|let)Config$/m.test(config);
-  if (!hasDocuments || lists.length === 0 || lists.length < patches.length) {
-    return patchConfig(config, patches);
-  }
+  if (lists.length === 0 || lists.length < patches.length) return patchConfig(config, patches);
   const base = loadConfig(config);
-  const encode = (model: ConfigModel) => encodeConfig(isRaised ? withStaticHostname(model) : model);
+  const isWorker = !isControlPlane(draftOf(base));
+  const parts = lists.flat().filter((part) => !isWorker || !isOfControlPlane(part));
+  const foreign = listForeignKinds(base, parts, minor);
+  const draft = mergePlainly(base, parts, foreign, minor) ??
+    convert(base, parts, foreign, isRaised);
+  correct(draft, draftOf(base), minor);
+  return encodeConfig([...draft.values()]);
+}
+
+function kindOf(part: StrategicPart): string {
+  return part.kind === "merge" ? part.document.kind : part.selector.kind;
+}
+
+/** A worker ignores the control plane's v1alpha1 fields, but would refuse these. */
+function isOfControlPlane(part: StrategicPart): boolean {
+  return CONTROL_PLANE_KINDS.has(kindOf(part)) ||
+    part.kind === "delete" && part.selector.kind === "KubeNodeConfig" &&
+      part.selector.path[1] === CONTROL_PLANE_ROLE;
+}
+
+function sinceOf(kind: string): number {
+  return documentType(kind)?.since ?? 0;
+}
+
+/** The kinds in the patches whose settings this configuration or its Talos has in the other form. */
+function listForeignKinds(
+  base: ConfigModel,
+  parts: readonly StrategicPart[],
+  minor: number,
+): Set<string> {
+  const present = new Set(base.map(({ kind }) => kind));
+  const documents = [...base, ...parts.flatMap((part) => "document" in part ? part.document : [])];
+  const others = documents.filter(({ kind }) => kind !== MAIN_KIND);
+  const conflicting = documents.filter(({ kind }) => kind === MAIN_KIND)
+    .flatMap((main) => findConflicts([main, ...others])).map(({ kind }) => kind);
+  const isOld = !present.has("KubeletConfig");
+  const kinds = new Set(
+    parts.map(kindOf).filter((kind) =>
+      !present.has(kind) && hasFields(kind) &&
+      (sinceOf(kind) > minor || conflicting.includes(kind) ||
+        isOld && sinceOf(kind) >= 14 && EXCLUSIVE_KINDS.has(kind))
+    ),
+  );
+  for (const kind of listDeletedKinds(parts)) if (!DEFAULT_FEATURES.has(kind)) kinds.delete(kind);
+  if (!isOld) return kinds.difference(DEFAULT_FEATURES);
+  return NETWORK_KINDS.some((kind) => kinds.has(kind))
+    ? kinds.union(new Set(NETWORK_KINDS))
+    : kinds;
+}
+
+function listDeletedKinds(parts: readonly StrategicPart[]): string[] {
+  return parts.flatMap((part) =>
+    part.kind === "delete" && part.selector.path.length === 0 && !part.selector.name
+      ? part.selector.kind
+      : []
+  );
+}
+
+/** The result of Talos's own merge, if it needs no conversion. */
+function mergePlainly(
+  base: ConfigModel,
+  parts: readonly StrategicPart[],
+  foreign: Targets,
+  minor: number,
+): Draft | undefined {
+  const isLost = (part: StrategicPart) => part.kind === "delete" && foreign.has(kindOf(part));
+  if (parts.some(isLost) || foreign.values().some((kind) => sinceOf(kind) > minor)) return;
   try {
-    const plain = lists.reduce(mergePatch, base);
-    if (findConflicts(plain).length === 0) return encode(plain);
+    const plain = mergePatch(base, parts);
+    const draft = draftOf(plain);
+    // Only in the v1alpha1 form does Talos add the label and the taint of a control plane.
+    const labels = read(draft, "labels", "KubeNodeConfig");
+    const losesRole = foreign.has("KubeNodeConfig") && isControlPlane(draft) &&
+      !(labels instanceof Map && labels.has(CONTROL_PLANE_ROLE));
+    return losesRole || findConflicts(plain).length > 0 ? undefined : draft;
   } catch (error) {
     // A patch may delete a field that is in a document now.
     if (codeOf(error) !== "invalidArgument") throw error;
   }
-  return encode(convert(base, lists.flat(), isRaised));
-}
-
-/** Before contract 1.12, a patch with a host name had no default to turn off. */
-function withStaticHostname(model: ConfigModel): ConfigModel {
-  const draft = draftOf(model);
-  if (read(draft, "hostname", "HostnameConfig")) put(draft, "HostnameConfig", "auto", "off");
-  return [...draft.values()];
 }
 
 function convert(
   base: ConfigModel,
   parts: readonly StrategicPart[],
+  foreign: Targets,
   isRaised: boolean,
-): ConfigModel {
-  const targets = new Set(base.map(({ kind }) => kind));
+): Draft {
   // A patch that deletes a document asks for the v1alpha1 form.
-  for (const part of parts) {
-    if (part.kind !== "delete" || part.selector.path.length > 0 || part.selector.name) continue;
-    targets.delete(part.selector.kind);
+  const targets = new Set(base.map(({ kind }) => kind))
+    .difference(new Set(listDeletedKinds(parts))).union(foreign);
+  if (draftOf(base).has("KubeletConfig") && targets.has("KubeletConfig")) {
+    targets.add("KubeCredentialProviderConfig");
   }
-  if (targets.has("KubeletConfig")) targets.add("KubeCredentialProviderConfig");
   let draft = draftOf(base);
+  toDocuments(draft, foreign);
   for (const part of parts) {
     const steps = part.kind === "delete" && part.selector.kind === MAIN_KIND
       ? convertDelete(draft, part.selector, targets)
@@ -89,26 +163,14 @@ function convert(
     moveFields(draft, targets);
   }
   convertSwitches(draft, targets);
-  if (targets.has("KubeletConfig") && read(draft, "machine.kubelet") !== undefined) {
-    restoreKubelet(draft);
-  }
-  return [...draft.values()];
-}
-
-function moveFields(draft: Draft, targets: Targets): void {
-  for (const { from, kind, to, convert = (same: unknown) => same } of MOVES) {
-    const value = targets.has(kind) ? take(draft, from) : undefined;
-    if (value === undefined || value === "") continue;
-    // The older form appends search domains, and the document replaces them.
-    const earlier = to === "searchDomains.domains" ? read(draft, to, kind) : undefined;
-    put(draft, kind, to, earlier === undefined ? convert(value) : [earlier, value].flat());
-    if (kind === "HostnameConfig") put(draft, kind, "auto", "off");
-  }
-  if (!targets.has(ADMISSION_KIND)) return;
-  for (const plugin of [take(draft, ADMISSION) ?? []].flat()) {
-    const configuration = pick(plugin, "configuration") ?? new Map();
-    put(draft, ADMISSION_KIND, "configuration", configuration, pickText(plugin, "name"));
-  }
+  // Only the v1alpha1 form has `extraMounts`, so all kubelet settings move there.
+  const kubelet = targets.has("KubeletConfig") && read(draft, "machine.kubelet") !== undefined
+    ? ["KubeletConfig", "KubeCredentialProviderConfig"]
+    : [];
+  const hasNetwork = foreign.has("KubeNetworkConfig");
+  const single = [...foreign].filter((kind) => !hasNetwork || !NETWORK_KINDS.includes(kind));
+  const groups = [kubelet, hasNetwork ? NETWORK_KINDS : [], ...single.map((kind) => [kind])];
+  return groups.reduce((done, kinds) => toFields(done, kinds, draftOf(base)) ?? done, draft);
 }
 
 /** Deletes the converted fields at or below a path. Returns the deletions that remain to be made. */
@@ -136,65 +198,4 @@ function convertDelete(draft: Draft, selector: DeleteSelector, targets: Targets)
   }
   const isDone = (deletesAdmission || inner.length > 0) && read(draft, path) === undefined;
   return isDone ? [] : [{ kind: "delete", selector }];
-}
-
-/** Converts the fields that remove a document or a part of one, once their last value is known. */
-function convertSwitches(draft: Draft, targets: Targets): void {
-  if (targets.has("KubeNodeConfig")) {
-    const [allowed, formerName] = ["ControlPlanes", "Masters"].map((name) =>
-      take(draft, `cluster.allowSchedulingOn${name}`)
-    );
-    if (allowed ?? formerName) takeAt(draft, ["taints", CONTROL_PLANE_ROLE], "KubeNodeConfig");
-  }
-  if (targets.has("KubePrismConfig")) {
-    if (take(draft, "machine.features.kubePrism.enabled") === false) {
-      removeKind(draft, "KubePrismConfig");
-    }
-  }
-  if (targets.has("HostnameConfig") && read(draft, "machine.features.stableHostname") === true) {
-    take(draft, "machine.features.stableHostname");
-  }
-  if (read(draft, "machine.kubelet.disableManifestsDirectory") && targets.has("KubeletConfig")) {
-    take(draft, "machine.kubelet.disableManifestsDirectory");
-  }
-  // No Kubernetes version that Talos 1.14 runs has PodSecurityPolicy.
-  if (targets.has("KubeAPIServerConfig")) take(draft, "cluster.apiServer.disablePodSecurityPolicy");
-  if (targets.has("KubeNetworkConfig")) convertCni(draft);
-  if (targets.has("DiscoveryServiceConfig")) convertDiscovery(draft);
-}
-
-function convertCni(draft: Draft): void {
-  const cni = read(draft, "cluster.network.cni");
-  const [name, urls] = [pickText(cni, "name"), pickList(cni, "urls")];
-  const isValid = name === "custom" || ["", "flannel", "none"].includes(name) && urls.length === 0;
-  if (!isValid) return;
-  take(draft, "cluster.network.cni");
-  if (name === "none" || name === "custom") removeKind(draft, "KubeFlannelCNIConfig");
-  if (urls.length > 0) put(draft, MAIN_KIND, "cluster.extraManifests", urls);
-}
-
-function convertDiscovery(draft: Draft): void {
-  const discovery = read(draft, "cluster.discovery");
-  const isOff = pick(discovery, "enabled") === false;
-  // The Kubernetes registry has no document.
-  if (!isOff && pick(discovery, "registries.kubernetes.disabled") === false) return;
-  take(draft, "cluster.discovery");
-  const endpoint = pickText(discovery, "registries.service.endpoint");
-  const hasService = !isOff && pick(discovery, "registries.service.disabled") !== true;
-  if (!hasService || endpoint !== "") removeKind(draft, "DiscoveryServiceConfig");
-  if (hasService && endpoint !== "") {
-    put(draft, "DiscoveryServiceConfig", "endpoint", endpoint, "default");
-  }
-}
-
-/** Only the v1alpha1 form has `extraMounts`, so all kubelet settings move there. */
-function restoreKubelet(draft: Draft): void {
-  for (const { from, kind, to } of KUBELET_MOVES) {
-    const value = read(draft, to, kind);
-    if (value !== undefined) put(draft, MAIN_KIND, from, value);
-  }
-  for (const { kind } of KUBELET_MOVES) removeKind(draft, kind);
-  if (read(draft, "machine.kubelet.disableManifestsDirectory") === undefined) {
-    put(draft, MAIN_KIND, "machine.kubelet.disableManifestsDirectory", true);
-  }
 }

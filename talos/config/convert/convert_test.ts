@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
 import { parseDocuments } from "../documents.ts";
+import { changedSettings } from "../effects/settings.ts";
 import { generateManagedBase } from "../generate/managed.ts";
 import { applyPatches } from "../patch/patch.ts";
 import { generateBundle } from "../secrets/bundle.ts";
@@ -37,8 +38,10 @@ function doc(kind: string, fields: string): string {
   return `{apiVersion: v1alpha1, kind: ${kind}, ${fields}}`;
 }
 
-function errorsOf(config: string): string[] {
-  return validateConfig(config, { mode: "cloud" }).filter(({ severity }) => severity === "error")
+function errorsOf(config: string, talosVersion = "v1.14"): string[] {
+  return validateConfig(config, { mode: "metal", talosVersion }).filter(({ severity }) =>
+    severity === "error"
+  )
     .map(({ message }) => message);
 }
 
@@ -129,7 +132,122 @@ const EQUIVALENTS: readonly (readonly [string, ...string[]])[] = [
     "cluster: {discovery: {enabled: false}}",
     doc("DiscoveryServiceConfig", "name: default, $patch: delete"),
   ],
+  ["machine: {network: {hostname: a}}", doc("HostnameConfig", "hostname: a, auto: 'off'")],
+  ["machine: {nodeAnnotations: {a: b}}", doc("KubeNodeConfig", "annotations: {a: b}")],
+  [
+    "cluster: {discovery: {registries: {service: {endpoint: 'https://a.org/'}}}}",
+    doc("DiscoveryServiceConfig", "name: default, endpoint: 'https://a.org/'"),
+  ],
 ];
+
+/** Talos 1.14 accepts both forms of these on a new cluster. */
+const OPTIONAL: typeof EQUIVALENTS = [
+  ["machine: {sysctls: {a.b: '1'}}", doc("SysctlConfig", "params: {a.b: '1'}")],
+  [
+    "machine: {kernel: {modules: [{name: a, parameters: [b=1]}]}}",
+    doc("KernelModuleConfig", "name: a, parameters: [b=1]"),
+  ],
+  ["machine: {time: {servers: [a.org]}}", doc("TimeSyncConfig", "ntp: {servers: [a.org]}")],
+  ["machine: {network: {kubespan: {enabled: true}}}", doc("KubeSpanConfig", "enabled: true")],
+  [
+    "machine: {features: {kubernetesTalosAPIAccess: {enabled: true, allowedRoles: ['os:reader']}}}",
+    doc("KubeTalosAPIAccessConfig", "allowedRoles: ['os:reader']"),
+  ],
+];
+
+const CLUSTERS = [[11, 11], [11, 14], [12, 12], [13, 13], [13, 14], [14, 14]] as const;
+
+Deno.test("a patch has the same effect in either form, on every contract and Talos version", () => {
+  for (const [contract, minor] of CLUSTERS) {
+    for (const type of ["controlplane", "worker"] as const) {
+      const base = baseOf(type, `v1.${contract}`);
+      for (const [patch, ...documents] of [...EQUIVALENTS, ...OPTIONAL]) {
+        const label = `${type} ${contract} ${minor} ${patch}`;
+        const isOfControlPlane = /^\{?cluster|controlPlane|APIAccess|delete/.test(patch);
+        if (type === "worker" && isOfControlPlane && patch.match(/APIAccess|delete/)) continue;
+        const [old, recent] = [[patch], documents].map((patches) => {
+          const config = applyConvertedPatches(base, patches, { minor });
+          deepStrictEqual(errorsOf(config, `v1.${minor}`), [], `${label} ${patches}`);
+          return config;
+        });
+        if (type === "worker" && isOfControlPlane || patch.includes("custom")) continue;
+        deepStrictEqual(changedSettings(old ?? "", recent ?? ""), [], label);
+        const changes = changedSettings(base, recent ?? "");
+        strictEqual(changes.length > 0, documents.length > 0, label);
+      }
+    }
+  }
+});
+
+Deno.test("documents give an older contract the bytes of the v1alpha1 patch", () => {
+  const base = baseOf("controlplane", "v1.13");
+  const cases = [
+    ["machine: {nodeLabels: {a: b}}", doc("KubeNodeConfig", "labels: {a: b}")],
+    ["machine: {kubelet: {extraArgs: {v: '2'}}}", doc("KubeletConfig", "extraArgs: {v: '2'}")],
+    ["cluster: {network: {cni: {name: none}}}", doc("KubeFlannelCNIConfig", "$patch: delete")],
+    ["cluster: {apiServer: {certSANs: [a]}}", doc("KubeAPIServerConfig", "certExtraSANs: [a]")],
+    [
+      "cluster: {inlineManifests: [{name: a, contents: b}]}",
+      doc("KubeInlineManifestConfig", "name: a, manifest: b"),
+    ],
+  ] as const;
+  for (const [old, recent] of cases) {
+    strictEqual(applyConvertedPatches(base, [recent], { minor: 13 }), applyPatches(base, [old]));
+  }
+});
+
+Deno.test("a control plane keeps its role and its taint when a patch replaces its labels", () => {
+  const config = applyConvertedPatches(baseOf("controlplane", "v1.13"), [
+    `machine: {nodeLabels: ${DELETE}}`,
+    doc("KubeNodeConfig", "labels: {a: b}"),
+  ]);
+  doesNotMatch(config, /KubeNodeConfig|allowScheduling/);
+  match(config, /nodeLabels:\n +a: b\n\w/);
+});
+
+Deno.test("a setting without a v1alpha1 form stays a document, or names the contract", () => {
+  const base = baseOf("controlplane", "v1.13");
+  const backend = applyConvertedPatches(base, [
+    doc("KubeFlannelCNIConfig", "backendType: host-gw"),
+  ]);
+  deepStrictEqual(errorsOf(backend), []);
+  deepStrictEqual(changedSettings(base, backend).map(({ id }) => id), [
+    "KubeFlannelCNIConfig.backendType",
+  ]);
+  match(errorsOf(backend, "v1.13").join(), /requires Talos 1\.14/);
+  const probes = applyConvertedPatches(base, [doc("KubeAPIServerConfig", "startupProbes: false")]);
+  const advice = adviseOnConflicts(loadConfig(probes));
+  match(errorsOf(probes).map((error) => advice.get(error)).join(), /cluster contract/);
+});
+
+Deno.test("raising the contract changes only the settings that have new defaults", () => {
+  const changes = changedSettings(baseOf("worker", "v1.13"), WORKER);
+  deepStrictEqual(
+    changes.map(({ id }) => id).filter((id) =>
+      /kubelet|network|Kube(?:let|Net|Prism|Node)|Resolver|hostDNS|DiscoveryS/.test(id)
+    ),
+    [],
+  );
+});
+
+Deno.test("extraMounts changes no other setting of the kubelet", () => {
+  const config = applyConvertedPatches(WORKER, [
+    "machine: {kubelet: {extraMounts: [{destination: /var/a, source: /var/a}]}}",
+  ]);
+  deepStrictEqual(changedSettings(WORKER, config).map(({ id }) => id), [
+    "machine.kubelet.extraMounts",
+  ]);
+});
+
+Deno.test("the node mask flag takes the form that Talos 1.14 allows", () => {
+  const flag = "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size: 25}}}";
+  const maskOf = (base: string, minor: number) =>
+    applyConvertedPatches(base, [flag], { minor }).match(/\S*mask\S* \S+/gi)?.join();
+  const old = baseOf("controlplane", "v1.13");
+  strictEqual(maskOf(CONTROL_PLANE, 14), "nodeCIDRMaskSizeIPv4: 25");
+  strictEqual(maskOf(old, 14), 'node-cidr-mask-size-ipv4: "25"');
+  strictEqual(maskOf(old, 13), 'node-cidr-mask-size: "25"');
+});
 
 Deno.test("applyConvertedPatches() gives the result of the equivalent documents", () => {
   for (const [patch, ...documents] of EQUIVALENTS) {
@@ -187,9 +305,9 @@ Deno.test("adviseOnConflicts() names what to write instead of a field that is no
     [/no extra volumes/, "cluster: {scheduler: {extraVolumes: [{hostPath: /a, mountPath: /a}]}}"],
     [/Kubernetes registry/, "cluster: {discovery: {registries: {kubernetes: {disabled: false}}}}"],
     [
-      /move machine.time.servers .* "kind: TimeSyncConfig"/,
-      "machine: {time: {servers: [a]}}",
-      doc("TimeSyncConfig", "enabled: true"),
+      /move machine.features.imageCache .* "kind: ImageCacheConfig"/,
+      "machine: {features: {imageCache: {localEnabled: true}}}",
+      doc("ImageCacheConfig", "local: {enabled: true}"),
     ],
   ] as const;
   for (const [advice, ...patches] of cases) {
@@ -202,7 +320,7 @@ Deno.test("search domains of the older form are appended, and those of the docum
   const base = "apiVersion: v1alpha1\nkind: ResolverConfig\nsearchDomains: {domains: [a.org]}\n";
   const older = (name: string) => `machine: {network: {searchDomains: [${name}]}}`;
   const domainsAfter = (...patches: string[]) =>
-    applyConvertedPatches(base, patches, true).match(/\w\.org/g)?.join(" ");
+    applyConvertedPatches(base, patches).match(/\w\.org/g)?.join(" ");
   strictEqual(domainsAfter(older("b.org"), older("c.org")), "a.org b.org c.org");
   strictEqual(domainsAfter(older("b.org"), base.replace("a.org", "c.org")), "c.org");
 });

@@ -67,3 +67,14 @@ function nested(type: ConfigType | undefined, path: readonly string[], value: un
 export function removeKind(draft: Draft, kind: string): void {
   for (const [id, document] of draft) if (document.kind === kind) draft.delete(id);
 }
+
+/** Whether the configuration is that of a control plane. */
+export function isControlPlane(draft: Draft): boolean {
+  return ["controlplane", "init"].includes(String(read(draft, "machine.type")));
+}
+
+/** Whether a value is absent, or a section without any value. */
+export function isBlank(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return (value ?? "") === "";
+  return value instanceof Map ? value.size === 0 : Object.values(value).every(isBlank);
+}

@@ -1,10 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The v1alpha1 fields that have the same meaning as a field of a Talos 1.14 document.
+ * The v1alpha1 fields that have the same meaning as a field of a document.
  *
  * @module
  */
+
+import { pickEntries, pickText } from "../validate/checks.ts";
+
+/** Converts a value whose form differs. */
+interface Codec {
+  toDocument(value: unknown): unknown;
+  /** Returns `undefined` for a value that the v1alpha1 form cannot express. */
+  toField(value: unknown): unknown;
+}
 
 /** A v1alpha1 field and the field that replaces it. */
 export interface Move {
@@ -12,26 +21,38 @@ export interface Move {
   readonly kind: string;
   /** The path in the document. */
   readonly to: string;
-  /** Converts the value, if its form differs. */
-  readonly convert?: ((value: unknown) => unknown) | undefined;
+  readonly codec: Codec;
 }
+
+const SAME: Codec = { toDocument: (value) => value, toField: (value) => value };
+const NOT: Codec = { toDocument: (value) => value !== true, toField: (value) => value !== true };
+const NUMBER_FLAG: Codec = { toDocument: Number, toField: String };
+const BOOLEAN_FLAG: Codec = {
+  toDocument: (value) => /^(?:t|true|1)$/i.test(String(value)),
+  toField: String,
+};
+const NAME_SERVERS: Codec = {
+  toDocument: (addresses) => [addresses].flat().map((address) => ({ address })),
+  toField(value) {
+    const servers = [value].flat();
+    const isPlain = servers.flatMap((server) => pickEntries({ server }, "server"))
+      .every(([field, text]) => field === "address" || !text || text === "Do53");
+    return isPlain ? servers.map((server) => pickText(server, "address")) : undefined;
+  },
+};
 
 /** Fields as `name`, or as `name:newName`. */
-function moves(section: string, kind: string, fields: string, convert?: Move["convert"]): Move[] {
+function moves(section: string, kind: string, fields: string, codec = SAME): Move[] {
   return fields.split(" ").map((field) => {
     const [name = "", to = name] = field.split(":");
-    return { from: `${section}.${name}`, kind, to, convert };
+    return { from: `${section}.${name}`, kind, to, codec };
   });
-}
-
-function not(value: unknown): boolean {
-  return value !== true;
 }
 
 const POD = "image extraArgs env resources";
 
 /** The fields of `machine.kubelet` that configure the kubelet itself, not its node. */
-export const KUBELET_MOVES: readonly Move[] = [
+const KUBELET_MOVES: readonly Move[] = [
   ...moves(
     "machine.kubelet",
     "KubeletConfig",
@@ -44,7 +65,7 @@ export const KUBELET_MOVES: readonly Move[] = [
   ),
 ];
 
-/** All fields that are converted one to one. */
+/** The fields that Talos refuses next to their documents, and that are converted one to one. */
 export const MOVES: readonly Move[] = [
   ...KUBELET_MOVES,
   ...moves("machine.kubelet", "KubeNodeConfig", "skipNodeRegistration registerWithFQDN nodeIP"),
@@ -63,7 +84,7 @@ export const MOVES: readonly Move[] = [
     "machine.network",
     "ResolverConfig",
     "nameservers",
-    (addresses) => [addresses].flat().map((address) => ({ address })),
+    NAME_SERVERS,
   ),
   ...moves("machine.features", "ResolverConfig", "hostDNS"),
   ...moves("machine.features.kubePrism", "KubePrismConfig", "port"),
@@ -75,12 +96,12 @@ export const MOVES: readonly Move[] = [
     "machine.controlPlane.controllerManager",
     "KubeControllerManagerConfig",
     "disabled:enabled",
-    not,
+    NOT,
   ),
   ...moves("cluster.scheduler", "KubeSchedulerConfig", `${POD} config`),
-  ...moves("machine.controlPlane.scheduler", "KubeSchedulerConfig", "disabled:enabled", not),
+  ...moves("machine.controlPlane.scheduler", "KubeSchedulerConfig", "disabled:enabled", NOT),
   ...moves("cluster.coreDNS", "KubeCoreDNSConfig", "image"),
-  ...moves("cluster.coreDNS", "KubeCoreDNSConfig", "disabled:enabled", not),
+  ...moves("cluster.coreDNS", "KubeCoreDNSConfig", "disabled:enabled", NOT),
   ...moves("cluster.network", "KubeNetworkConfig", "dnsDomain podSubnets serviceSubnets"),
   ...moves(
     "cluster.network.cni.flannel",
@@ -88,7 +109,7 @@ export const MOVES: readonly Move[] = [
     "extraArgs kubeNetworkPoliciesEnabled",
   ),
   ...moves("cluster.proxy", "KubeProxyConfig", "image mode"),
-  ...moves("cluster.proxy", "KubeProxyConfig", "disabled:enabled", not),
+  ...moves("cluster.proxy", "KubeProxyConfig", "disabled:enabled", NOT),
   // From 1.14 kube-proxy has a configuration file, and then ignores most of its flags.
   ...moves(
     "cluster.proxy.extraArgs",
@@ -99,6 +120,44 @@ export const MOVES: readonly Move[] = [
     "cluster.proxy.extraArgs",
     "KubeProxyConfig",
     "ipvs-strict-arp:config.ipvs.strictARP",
-    (value) => /^(?:t|true|1)$/i.test(String(value)),
+    BOOLEAN_FLAG,
+  ),
+  ...moves(
+    "machine.features.kubernetesTalosAPIAccess",
+    "KubeTalosAPIAccessConfig",
+    "allowedRoles allowedKubernetesNamespaces",
+  ),
+  ...moves(
+    "machine.network.kubespan",
+    "KubeSpanConfig",
+    "enabled advertiseKubernetesNetworks allowDownPeerBypass harvestExtraEndpoints mtu filters",
+  ),
+  ...moves("machine.time", "TimeSyncConfig", "servers:ntp.servers bootTimeout"),
+  ...moves("machine.time", "TimeSyncConfig", "disabled:enabled", NOT),
+];
+
+/** The fields that Talos accepts next to their documents. They are converted only to v1alpha1. */
+export const ADDITIVE_MOVES: readonly Move[] = [
+  ...moves("machine", "SysctlConfig", "sysctls:params"),
+  ...moves("machine", "SysfsConfig", "sysfs:params"),
+  ...moves("machine.udev", "UdevRulesConfig", "rules"),
+  ...moves("machine", "CRIBaseRuntimeSpecConfig", "baseRuntimeSpecOverrides:overrides"),
+  ...moves(
+    "cluster.controllerManager.extraArgs",
+    "KubeNetworkConfig",
+    "node-cidr-mask-size-ipv4:nodeCIDRMaskSizeIPv4 node-cidr-mask-size-ipv6:nodeCIDRMaskSizeIPv6",
+    NUMBER_FLAG,
   ),
 ];
+
+export const ADMISSION = "cluster.apiServer.admissionControl";
+export const ADMISSION_KIND = "KubeAdmissionControlConfig";
+export const CONTROL_PLANE_ROLE = "node-role.kubernetes.io/control-plane";
+
+/** The kinds whose documents are items of a v1alpha1 list: its path, and the item's fields. */
+export const LISTS: Readonly<Record<string, readonly [string, Readonly<Record<string, string>>]>> =
+  {
+    [ADMISSION_KIND]: [ADMISSION, { name: "name", configuration: "configuration" }],
+    KernelModuleConfig: ["machine.kernel.modules", { name: "name", parameters: "parameters" }],
+    KubeInlineManifestConfig: ["cluster.inlineManifests", { name: "name", manifest: "contents" }],
+  };

@@ -20,7 +20,10 @@ export function hashSecrets(config: string, redacted: Settings): SecretHashes {
   return Object.fromEntries([...redacted].flatMap(([id, shown]) => {
     const { value } = settings.get(id) ?? shown;
     if (value === shown.value || shown.effect.isInert) return [];
-    return [[id, createHmac("sha256", key).update(`${id} ${value}`).digest("hex").slice(0, 16)]];
+    return [[
+      id,
+      createHmac("sha256", key).update(`${shown.key} ${value}`).digest("hex").slice(0, 16),
+    ]];
   }));
 }
 

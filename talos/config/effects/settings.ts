@@ -4,20 +4,23 @@
 
 import { codeOf } from "../../../base/errors.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import { type ConfigDocument, parseDocuments } from "../documents.ts";
+import { parseDocuments } from "../documents.ts";
+import { type NormalDocument, normalize } from "../convert/normalize.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { type Effect, EFFECT_OF_PATH, UNKNOWN_EFFECT } from "./table.ts";
 
 /** A field that has a value. */
 export interface Setting {
+  /** The same in both forms of a configuration. */
+  readonly key: string;
   readonly effect: Effect;
   /** Equal for values that mean the same, such as `1`, `"1"` and `["1"]`. */
   readonly value: string;
-  /** The ID of the setting that names its document, if the document has a name. */
+  /** The key of the setting that names its document, if the document has a name. */
   readonly documentName: string | undefined;
 }
 
-/** The settings of a configuration by ID, such as `RegistryMirrorConfig/docker.io.endpoints`. */
+/** The settings of a configuration by their ID as written, such as `machine.kubelet.extraArgs`. */
 export type Settings = ReadonlyMap<string, Setting>;
 
 /** A setting that differs between two configurations. An absent value is empty. */
@@ -40,56 +43,86 @@ const SECTIONS: ReadonlySet<string> = new Set(
   ),
 );
 
+/** Talos accepts these documents next to their fields, and prefers the documents. */
+const ALIASES = [
+  [/^SysctlConfig\.params/, "machine.sysctls"],
+  [/^SysfsConfig\.params/, "machine.sysfs"],
+  [/^KernelModuleConfig(?=\/)/, "machine.kernel.modules"],
+] as const;
+
+/** These documents are enabled unless they say otherwise. */
+const ON_BY_DEFAULT =
+  /^(?:Kube(?:ControllerManager|CoreDNS|Proxy|Scheduler)|TimeSync)Config\.enabled$/;
+
+function keyOf(id: string): string {
+  return ALIASES.reduce((key, [pattern, field]) => key.replace(pattern, field), id);
+}
+
 /** Reads the settings of a configuration. An invalid one has none. */
 export function readSettings(config: string): Settings {
   try {
-    return settingsOfDocuments(parseDocuments(config));
+    return settingsOfDocuments(normalize(parseDocuments(config)));
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
     return new Map();
   }
 }
 
-function settingsOfDocuments(documents: readonly ConfigDocument[]): Settings {
+function settingsOfDocuments(documents: readonly NormalDocument[]): Settings {
   const settings = new Map<string, Setting>();
-  const visit = (parent: unknown, path: string, id: string, documentName?: string): void => {
-    for (const [field, value] of entriesOf(parent)) {
-      const [ownPath, ownId] = [path + field, id + field];
-      const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath) ??
-        (SECTIONS.has(ownPath) ? undefined : UNKNOWN_EFFECT);
-      if (effect?.keys !== undefined) {
-        const [pattern, other] = effect.keys;
-        for (const [key, item] of entriesOf(value)) {
-          const own = { effect: pattern.test(key) ? other : effect, value: canonical(item) };
-          settings.set(`${ownId}/${key}`, { ...own, documentName });
-        }
-      } else if (effect !== undefined) {
-        if (isEmpty(value) || value === false && effect.isOffByDefault) continue;
-        settings.set(ownId, { effect, value: canonical(value), documentName });
-      } else if (NAMED_ITEMS.includes(ownPath)) {
-        for (const [key, item] of entriesOf(value)) {
-          visit(item, `${ownPath}.`, `${ownId}/${Object(item).name ?? key}.`);
-        }
-      } else visit(value, `${ownPath}.`, `${ownId}.`);
-    }
-  };
-  for (const { kind, name, value: { apiVersion: _version, kind: _kind, ...value } } of documents) {
-    if (kind === MAIN_KIND) visit(value, "", "");
+  for (const { kind, name, value, origins = {} } of documents) {
+    const { apiVersion: _version, kind: _kind, ...fields } = value;
+    const prefix = kind === MAIN_KIND ? "" : name === undefined ? `${kind}.` : `${kind}/${name}.`;
+    const documentName = name === undefined ? undefined : keyOf(`${prefix}name`);
+    const add = (id: string, effect: Effect, value: string): void => {
+      const origin = Object.hasOwn(origins, id.slice(prefix.length)) &&
+        origins[id.slice(prefix.length)];
+      const setting = { key: keyOf(id), effect, value, documentName };
+      settings.set(origin && !settings.has(origin) ? origin : id, setting);
+    };
     // A document without fields can still turn a feature on.
-    else if (isEmpty(value)) {
-      settings.set(kind, { effect: UNKNOWN_EFFECT, value: "{}", documentName: undefined });
-    } else if (name === undefined) visit(value, `${kind}.`, `${kind}.`);
-    else visit(value, `${kind}.`, `${kind}/${name}.`, `${kind}/${name}.name`);
+    if (kind !== MAIN_KIND && isEmpty(fields)) add(kind, UNKNOWN_EFFECT, "{}");
+    else visit(fields, kind === MAIN_KIND ? "" : `${kind}.`, prefix, add);
   }
   return settings;
 }
 
-/** The settings that differ. */
+function visit(
+  parent: unknown,
+  path: string,
+  id: string,
+  add: (id: string, effect: Effect, value: string) => void,
+): void {
+  for (const [field, value] of entriesOf(parent)) {
+    const [ownPath, ownId] = [path + field, id + field];
+    const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath) ??
+      (SECTIONS.has(ownPath) ? undefined : UNKNOWN_EFFECT);
+    if (effect?.keys !== undefined) {
+      const [pattern, other] = effect.keys;
+      for (const [key, item] of entriesOf(value)) {
+        add(`${ownId}/${key}`, pattern.test(key) ? other : effect, canonical(item));
+      }
+    } else if (effect !== undefined) {
+      const isDefault = value === false && effect.isOffByDefault ||
+        value === true && ON_BY_DEFAULT.test(ownPath);
+      if (!isEmpty(value) && !isDefault) add(ownId, effect, canonical(value));
+    } else if (NAMED_ITEMS.includes(ownPath)) {
+      for (const [key, item] of entriesOf(value)) {
+        visit(item, `${ownPath}.`, `${ownId}/${Object(item).name ?? key}.`, add);
+      }
+    } else visit(value, `${ownPath}.`, `${ownId}.`, add);
+  }
+}
+
+/** The settings that differ. One that only moves to its other form does not. */
 export function changesBetween(before: Settings, after: Settings): SettingChange[] {
-  return [...new Map([...before, ...after])].flatMap(([id, { effect, documentName }]) => {
-    const [one = "", other = ""] = [before.get(id)?.value, after.get(id)?.value];
+  const byKey = (settings: Settings) =>
+    new Map([...settings].map(([id, setting]) => [setting.key, { ...setting, id }]));
+  const [old, next] = [byKey(before), byKey(after)];
+  return [...new Map([...old, ...next])].flatMap(([key, { id, effect, documentName }]) => {
+    const [one = "", other = ""] = [old.get(key)?.value, next.get(key)?.value];
     const isDocumentKept = documentName === undefined ||
-      before.has(documentName) && after.has(documentName);
+      old.has(documentName) && next.has(documentName);
     return one === other ? [] : { id, effect, before: one, after: other, isDocumentKept };
   });
 }

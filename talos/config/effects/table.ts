@@ -5,6 +5,7 @@
  *
  * A line names a document kind, or a section of the v1alpha1 document, and some of its fields. A
  * nested field has the effect of its parent. `Kind/NAME` overrides the effect for one document.
+ * A v1alpha1 field that `convert/normalize.ts` moves into a document has the effect of that document.
  * Every change is tested with pods on one machine first, unless its effect is inert.
  *
  * @module
@@ -18,7 +19,9 @@ export type Timing =
   /** Talos restarts the service or the static pod by itself. */
   | "serviceRestart"
   | "nextBoot"
-  | "nextInstallation";
+  | "nextInstallation"
+  /** An upgrade keeps the volume. */
+  | "nextWipe";
 
 /** What a change of a field does, and what a rollout does about it. */
 export interface Effect {
@@ -31,8 +34,11 @@ export interface Effect {
   readonly isVersion?: true;
   /** Further probes. They call servers outside the cluster, so other changes do without them. */
   readonly probes?: readonly ("time" | "pull")[];
-  /** Every machine is rebooted. `since14`: older versions of Talos reboot by themselves. */
-  readonly reboot?: "always" | "since14";
+  /**
+   * Every machine is rebooted. `since14`: older versions of Talos reboot by themselves. `before14`:
+   * only those do.
+   */
+  readonly reboot?: "always" | "since14" | "before14";
   /**
    * Only a boot shows whether the change works, so a canary is rebooted: for any change, if an
    * earlier value is lost, if the document existed before and still does, or up to Talos 1.13.
@@ -60,7 +66,7 @@ export const EFFECTS: readonly (readonly [Effect, string])[] = [
     { timing: "immediately", isInert: true },
     `
 v1alpha1: version persist
-machine: certSANs logging nodeLabels nodeAnnotations nodeTaints
+machine: certSANs logging
 cluster: adminKubeconfig
 EventSinkConfig: endpoint
 KmsgLogConfig: name url
@@ -77,11 +83,6 @@ KubeAPIServerCAConfig: issuingCA acceptedCAs`,
   [
     { timing: "serviceRestart", isVersion: true },
     `
-machine.kubelet: image
-cluster.apiServer: image
-cluster.controllerManager: image
-cluster.proxy: image
-cluster.scheduler: image
 KubeAPIServerConfig: image
 KubeControllerManagerConfig: image
 KubeProxyConfig: image
@@ -92,12 +93,11 @@ KubeletConfig: image`,
     { timing: "immediately" },
     `
 machine: token sysfs
-machine.features: rbac apidCheckExtKeyUsage kubernetesTalosAPIAccess kubePrism
-machine.features: nodeAddressSortAlgorithm
-cluster: id secret clusterName discovery coreDNS extraManifests extraManifestHeaders
-cluster: inlineManifests allowSchedulingOnMasters allowSchedulingOnControlPlanes
+machine.features: rbac apidCheckExtKeyUsage nodeAddressSortAlgorithm
+cluster: id secret clusterName discovery extraManifests extraManifestHeaders
+cluster: inlineManifests
 cluster.network: cni
-cluster.proxy: disabled mode extraArgs
+cluster.proxy: extraArgs
 cluster.etcd: ca
 DiscoveryIdentityConfig: clusterID clusterSecret
 DiscoveryServiceConfig: name endpoint
@@ -162,7 +162,7 @@ KernelModuleConfig: name`,
   [
     ROUTING,
     `
-machine.network: interfaces kubespan nameservers searchDomains disableSearchDomain extraHostEntries
+machine.network: interfaces extraHostEntries
 BGPInstanceConfig: name vrf localASN routerID routeSource advertise multipath maxPaths
 BGPInstanceConfig: installRoutes importRoutes neighbors
 BlackholeRouteConfig: name metric
@@ -197,22 +197,25 @@ NetworkRuleConfig: name portSelector ingress`,
   // After a boot, etcd and the kubelet wait for the first answer of a time server.
   [
     { timing: "nextUse", probes: ["time"] },
-    `
-machine: time
-TimeSyncConfig: enabled bootTimeout ntp ptp`,
+    "TimeSyncConfig: enabled bootTimeout ntp ptp",
   ],
   [
     { timing: "nextUse", probes: ["pull"] },
     `
 machine.registries: mirrors
 machine.registries.config: tls
-machine.features: hostDNS imageCache
+machine.features: imageCache
 CRIBaseRuntimeSpecConfig: overrides
 CRICustomizationConfig: name content
 ImageCacheConfig: local
 ImageVerificationConfig: rules
 RegistryMirrorConfig: name endpoints skipFallback
 RegistryTLSConfig: name clientIdentity ca insecureSkipVerify`,
+  ],
+  // The name under which Talos reads `20-customization.part` of `machine.files`.
+  [
+    { timing: "nextUse", probes: ["pull"], reboot: "before14" },
+    "CRICustomizationConfig/customization: content",
   ],
   // containerd reads credentials when it starts, and only Talos 1.14 restarts it.
   [
@@ -230,16 +233,12 @@ RegistryAuthConfig: name username password auth identityToken`,
     { timing: "nextUse", isUntested: true },
     `
 machine: seccompProfiles
-machine.kubelet: credentialProviderConfig
-cluster.network: podSubnets serviceSubnets
 KubeCredentialProviderConfig: configuration
 KubeNetworkConfig: podSubnets serviceSubnets nodeCIDRMaskSizeIPv4 nodeCIDRMaskSizeIPv6`,
   ],
   [
     { timing: "nextUse" },
     `
-machine.kubelet: clusterDNS defaultRuntimeSeccompProfileEnabled
-cluster.network: dnsDomain
 KubeNetworkConfig: dnsDomain
 KubeletConfig: clusterDNS defaultRuntimeSeccompProfileEnabled`,
   ],
@@ -248,17 +247,13 @@ KubeletConfig: clusterDNS defaultRuntimeSeccompProfileEnabled`,
   [
     { timing: "serviceRestart" },
     `
-machine: controlPlane pods
-machine.kubelet: extraArgs extraMounts extraConfig registerWithFQDN nodeIP
-machine.kubelet: skipNodeRegistration disableManifestsDirectory
-machine.network: hostname
-machine.features: stableHostname
+machine: pods
+machine.kubelet: extraMounts disableManifestsDirectory
 cluster: controlPlane token aescbcEncryptionSecret secretboxEncryptionSecret
 cluster: aggregatorCA serviceAccount externalCloudProvider
-cluster.apiServer: ${CONTROL_PLANE_POD} extraVolumes certSANs disablePodSecurityPolicy
-cluster.apiServer: admissionControl auditPolicy authorizationConfig
-cluster.controllerManager: ${CONTROL_PLANE_POD} extraVolumes
-cluster.scheduler: ${CONTROL_PLANE_POD} extraVolumes config
+cluster.apiServer: extraVolumes authorizationConfig
+cluster.controllerManager: extraVolumes
+cluster.scheduler: extraVolumes
 ContainerConfig: name image entrypoint args workingDir runAs environment mounts security network
 ContainerConfig: resources dependsOn
 ExtensionServiceConfig: name configFiles environment
@@ -330,8 +325,11 @@ UnattendedInstallConfig: reboot installer provisioning`,
   ],
   [
     { timing: "nextInstallation", isInert: true, isUntested: true },
+    "machine.install: extraKernelArgs extensions bootloader legacyBIOSSupport",
+  ],
+  [
+    { timing: "nextWipe", isInert: true, isUntested: true },
     `
-machine.install: extraKernelArgs extensions bootloader legacyBIOSSupport
 VolumeConfig: filesystem
 VolumeConfig/EPHEMERAL: provisioning`,
   ],

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { MOVES } from "../convert/moves.ts";
 import { type ConfigType, documentTypes, MAIN_KIND, type StructType } from "../schema/schema.ts";
 import { changedSettings, needsCanaryReboot, needsRebootByServer } from "./settings.ts";
 import { EFFECT_OF_PATH, EFFECTS, pathsOf } from "./table.ts";
@@ -24,9 +25,15 @@ const SCHEMA_PATHS = [...documentTypes()]
   .flatMap(([kind, type]) => walk(type, kind === MAIN_KIND ? "" : `${kind}.`))
   .filter((path) => !/^\w+\.(?:apiVersion|kind)$/.test(path));
 
+/** The v1alpha1 fields that normalization expresses by the presence or the content of a document. */
+const SWITCHES =
+  /^(?:machine|cluster)\..*(?:(?:kubePrism|APIAccess)\.enabled|stableHostname|allowSchedulingOn|admissionControl|disablePodSecurityPolicy)/;
+
 Deno.test("every field of the schema has exactly one effect, and every effect has a field", () => {
   const classified = EFFECTS.flatMap(([, text]) => pathsOf(text));
-  deepStrictEqual(SCHEMA_PATHS.filter((path) => !classified.includes(path)), []);
+  const isMoved = (path: string) =>
+    MOVES.some(({ from }) => `${path}.`.startsWith(`${from}.`)) || SWITCHES.test(path);
+  deepStrictEqual(SCHEMA_PATHS.filter((path) => classified.includes(path) === isMoved(path)), []);
   deepStrictEqual(classified.filter((path, at) => classified.indexOf(path) !== at), []);
   deepStrictEqual(
     classified.filter((path) => !SCHEMA_PATHS.includes(path.replace(/\/\w+/, ""))),
@@ -121,4 +128,11 @@ Deno.test("a field or a document that the table does not know is tested", () => 
     const tested = changedSettings(NONE, config).filter(({ effect }) => !effect.isInert);
     deepStrictEqual(tested.map((change) => change.id), [id]);
   }
+});
+
+Deno.test("containerd's customization file reboots no machine of Talos 1.14", () => {
+  const file = "{path: /etc/cri/conf.d/20-customization.part, op: create, content: a}";
+  const reboots = (files: string) =>
+    needsRebootByServer(changedSettings(NONE, machine(`files: [${files}]`)), "v1.14.0");
+  deepStrictEqual([reboots(file), reboots(`${file}, {path: /var/a}`)], [false, true]);
 });

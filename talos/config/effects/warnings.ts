@@ -14,6 +14,7 @@ const WHEN: Readonly<Record<Timing, string>> = {
   serviceRestart: "when Talos restarts the service",
   nextBoot: "only at the next boot",
   nextInstallation: "only at the next installation or upgrade",
+  nextWipe: "only when the volume is created again after a wipe",
 };
 
 /** Names some settings in a sentence. */

@@ -250,7 +250,7 @@ function volumeConflicts(name: string): readonly Conflict[] {
 }
 
 /** Kinds that only control planes may have. */
-const CONTROL_PLANE_KINDS: ReadonlySet<string> = new Set([
+export const CONTROL_PLANE_KINDS: ReadonlySet<string> = new Set([
   "KubeAPIServerConfig",
   "KubeAdmissionControlConfig",
   "KubeAggregatorCAConfig",
