@@ -159,7 +159,7 @@ const STEPS: Record<
       putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { canaryReboots } });
     match(
       wordsOf(await preview(patch("time", "machine: {time: {servers: [ntp.example]}}"))),
-      /^NOTHING Tests the change of machine.time on one machine first, with a time query, a new container, and pods that use the pod network, Services and DNS\.$/m,
+      /^NOTHING Tests the change of machine.time.servers on one machine first, with a time query, a new container, and pods that use the pod network, Services and DNS\.$/m,
     );
     match(
       wordsOf(
