@@ -10,7 +10,10 @@
 import { derived, type FactsOf, one, parent, quiet } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  type MachineDisruptionSpec,
+} from "../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -84,6 +87,15 @@ export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
       ? [{ purpose: request.purpose, ticket: request.ticket, isSent }]
       : [],
   ];
+}
+
+/** The stored drain, if a call still relies on it, or a requested drain has not met its Node yet. */
+export function findNeededDrain(
+  demands: readonly Demand[],
+  { current }: Pick<DemandFacts, "current">,
+): Partial<MachineDisruptionSpec> {
+  const lacksNode = demands[0]?.purpose === Purpose.DRAIN && current?.spec.hadNoNode;
+  return (lacksNode || demands.some(({ isSent }) => !isSent)) && current?.spec || {};
 }
 
 function ofRemoval({ config, current, forced, isConnected, nowMs }: DemandFacts): Demand[] {

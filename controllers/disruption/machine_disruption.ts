@@ -57,7 +57,7 @@ import { TARGET } from "../talos/target.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import { type Admission, withProbes } from "../verification/admission.ts";
 import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
-import { DEMAND_INPUTS, listDemands } from "./demands.ts";
+import { DEMAND_INPUTS, findNeededDrain, listDemands } from "./demands.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { enter, planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import { AWAY_MS } from "./timers.ts";
@@ -175,7 +175,6 @@ async function gatherFacts(
   const evidence = needsEvidence
     ? await readConditionEvidence(ports, machine, reader, signal)
     : { live };
-  const pending = demands.some(({ isSent }) => !isSent) ? inputs.current?.spec : undefined;
   return {
     ...inputs,
     ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
@@ -188,7 +187,7 @@ async function gatherFacts(
     hasNode: node !== undefined,
     hasChecks,
     evidence: isObserved ? evidence : undefined,
-    cordon: await readCordon(ports.kubernetes, node, pending ?? {}, signal),
+    cordon: await readCordon(ports.kubernetes, node, findNeededDrain(demands, inputs), signal),
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
     reader,
   };

@@ -14,8 +14,13 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { ClusterDisruptions, DisruptionRequest } from "../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../resources/maintenance/disruption.ts";
 import { liveStatus } from "../health/testing.ts";
+import { findNeededDrain } from "./demands.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,
@@ -215,6 +220,17 @@ Deno.test("a skipped drain does not count as a drain", () => {
   strictEqual(written(BLOCKED, { ...REMOVAL, hasNode: false }).spec.hadNoNode, true);
   const missing = { ...READY, isDrained: true, hadNoNode: true };
   strictEqual(written(missing, { ...REMOVAL, cordon: "lifted" }).spec.hadNoNode, false);
+});
+
+Deno.test("a drain is checked again for a pending call, and for a Node that a request has not met", () => {
+  const isChecked = (purpose: Purpose, isSent: boolean, hadNoNode: boolean) =>
+    findNeededDrain([{ purpose, isSent, ticket: "t" }], {
+      current: fakeResource(MachineDisruption, "m", { isDrained: true, hadNoNode }),
+    }).isDrained ?? false;
+  strictEqual(isChecked(Purpose.REBOOT, false, false), true);
+  strictEqual(isChecked(Purpose.REBOOT, true, true), false);
+  strictEqual(isChecked(Purpose.DRAIN, true, false), false);
+  strictEqual(isChecked(Purpose.DRAIN, true, true), true);
 });
 
 Deno.test("a queued machine is uncordoned only if it has a node and no grant", () => {
