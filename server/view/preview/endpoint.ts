@@ -64,10 +64,11 @@ function isOfControlPlane(context: PreviewContext, cluster: string, address: Tcp
   return ip !== undefined && stayingIn(context, cluster).some(({ metadata }) => {
     const data = peekResource(context.after, ClusterMachineConfig, metadata.id)?.spec.data;
     if (!isControlPlane(metadata) || !data?.length) return false;
-    const { redacted, addressing: { statics, virtualIps } } = summarize(data);
+    const { statics, virtualIps } = summarize(data).addressing;
+    const documents = documentsOf(new TextDecoder().decode(data)) ?? [];
     const { addresses = [] } =
       peekResource(context.after, MachineStatus, metadata.id)?.spec.network ?? {};
-    return configFacts(documentsOf(redacted) ?? []).apiServerPort === address.port &&
+    return configFacts(documents).apiServerPort === address.port &&
       [...virtualIps, ...statics, ...addresses]
         .some((each) => canonicalAddress(each.replace(/\/.*/, "")) === ip);
   });
