@@ -112,7 +112,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     // A problem offers a revert, and the rest of the preview shows problems.
     ["preview/proposal.ts"],
     ["preview/documents.ts"],
-    ["preview/revert.ts"],
+    ["preview/operation.ts"],
     ["why/", "map/", "editor/", "frame/"],
     ["preview/"],
     ["operations/"],

@@ -8,9 +8,7 @@ import { CodedError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, lookup, many, one, quiet } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { draftOf, hasContent, newMetadata } from "../../cosi/typed.ts";
-import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
+import { draftOf } from "../../cosi/typed.ts";
 import { AutoRevert_State as State } from "../../proto/gen/batuta/incident_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
@@ -28,6 +26,7 @@ import { AutoRevertStatus, HealthGateFailure } from "../../resources/config/heal
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
+import { isAs, revertOf } from "../../resources/system/revert.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../changes/port.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
@@ -108,14 +107,6 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
   });
 }
 
-function isAs(patch: Patch | undefined, content: PastChange["before"]): boolean {
-  const stored = patch?.metadata.phase === "running" ? patch : undefined;
-  if (stored === undefined || content === undefined) return stored === content;
-  const { labels, annotations, protoSpec } = content;
-  const past = new RawResource({ ...stored.metadata, labels, annotations }, protoSpec);
-  return hasContent(ConfigPatch, past, draftOf(ConfigPatch, stored.metadata, stored));
-}
-
 /** Restores the patch from the history. Returns why it did not, or an empty text. */
 async function revert(
   { changes, history }: RevertPorts,
@@ -131,23 +122,19 @@ async function revert(
     .map((wanted) => own.find(({ number }) => number === wanted));
   if (!first || !last || !first.before && !first.after) return "the history lacks the change";
   if (last.actor === SERVER_IDENTITY) return "the change is itself an automatic revert";
+  const draft = stored && draftOf(ConfigPatch, stored.metadata, stored);
   // The server may have stopped after the write, even before the history was saved.
   const isOwn = own[0] === last || own[0]?.actor === SERVER_IDENTITY;
-  if (isOwn && isAs(stored, first.before)) return "";
-  if (own[0] !== last || !isAs(stored, last.after)) return "the patch was changed again";
+  if (isOwn && isAs(ConfigPatch, draft, first.before)) return "";
+  if (own[0] !== last || !isAs(ConfigPatch, draft, last.after)) {
+    return "the patch was changed again";
+  }
   if (!mayWrite) return "the machine no longer fails";
   // The setting gives no permission outside its cluster.
   if ([first.before, last.after].some((each) => each && each.labels[LABEL_CLUSTER] !== cluster)) {
     return "the patch does not belong to the cluster";
   }
-  const { labels = {}, annotations = {}, protoSpec = new Uint8Array() } = first.before ?? {};
-  const metadata = {
-    ...stored?.metadata ?? newMetadata(ConfigPatch, last.id),
-    labels,
-    annotations,
-  };
-  const verb = first.before === undefined ? "delete" : stored === undefined ? "create" : "update";
-  const change = changeMessageOf({ verb, resource: { metadata, protoSpec, yamlSpec: "" } });
+  const change = changeMessageOf(revertOf(ConfigPatch, first, stored?.metadata));
   const actor = { account: "server", purpose: "automatic revert", signal } as const;
   // Without `risks.requireAcknowledgement` a risk is only a warning, which nobody would read here.
   const { preview } = await changes.plan([change], actor);

@@ -2,7 +2,10 @@
 
 /** Decides what the revert of a change from the history writes. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { hasContent, newMetadata } from "../../cosi/typed.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD,
@@ -30,4 +33,26 @@ export function annotationsBefore(
     ...Object.entries(annotations).filter(([key]) => !LOCK_KEYS.includes(key)),
     ...Object.entries(stored.annotations).filter(([key]) => LOCK_KEYS.includes(key)),
   ]);
+}
+
+/** Whether a resource is as one side of a change shows it. One that is being deleted counts as gone. */
+export function isAs(
+  type: ResourceType,
+  resource: ResourceDraft | undefined,
+  content: PastChange["before"],
+): boolean {
+  const stored = resource?.metadata.phase === "running" ? resource : undefined;
+  if (stored === undefined || content === undefined) return stored === content;
+  const { labels, annotations, protoSpec } = content;
+  const past = new RawResource({ ...stored.metadata, labels, annotations }, protoSpec);
+  return hasContent(type, past, stored);
+}
+
+/** The write that undoes a change. An update is conditional on the version of `stored`. */
+export function revertOf(type: ResourceType, change: PastChange, stored: Metadata | undefined) {
+  const { labels = {}, protoSpec = new Uint8Array() } = change.before ?? {};
+  const annotations = annotationsBefore(change, stored);
+  const metadata = { ...stored ?? newMetadata(type, change.id), labels, annotations };
+  const verb = change.before === undefined ? "delete" : stored === undefined ? "create" : "update";
+  return { verb, resource: { metadata, protoSpec, yamlSpec: "" } } as const;
 }

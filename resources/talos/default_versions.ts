@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Chooses the default versions of a new cluster, for the CLI and the web interface. @module */
+/** Chooses among the offered versions: the defaults of a new cluster, and the newest of a minor version. @module */
 
+import { CodedError } from "../../base/errors.ts";
 import { compareNames } from "../../base/words.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { canInstall } from "../machine/can_install.ts";
@@ -36,4 +37,24 @@ export function defaultTalosVersion(
     (scores.get(b)?.[key] ?? 0) - (scores.get(a)?.[key] ?? 0);
   return newestFirst([...scores.keys()])
     .sort((a, b) => by("able", a, b) || by("current", a, b) || by("same", a, b))[0] ?? "";
+}
+
+/** Finds a version, or the newest patch release of a minor version such as `1.34`. */
+export function matchVersion(
+  name: string,
+  word: string,
+  offered: readonly string[],
+  adviceOf = (_wanted: string) => "",
+): string {
+  const wanted = word.trim().replace(/^v/i, "");
+  const found = offered.includes(wanted)
+    ? wanted
+    : newestFirst(offered).find((version) => wanted === "" || version.startsWith(`${wanted}.`));
+  if (found !== undefined) return found;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot use ${name} ${wanted || "in any version"}: the server offers ${
+      newestFirst(offered).slice(0, 20).join(", ") || "none; set talosVersions in its configuration"
+    }${adviceOf(wanted)}`,
+  );
 }

@@ -2,16 +2,24 @@
 
 /** The gRPC service for change sets. @module */
 
-import { ChangeSetService } from "../../proto/gen/batuta/change_set_pb.ts";
+import {
+  type ApplyChangesReply,
+  ChangeSetService,
+  type RunRequest,
+} from "../../proto/gen/batuta/change_set_pb.ts";
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
-import { requesterOf } from "../view/preview/trial.ts";
+import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
 
 /** Creates the service. */
-export function createChangeSetService(changeSets: ChangeSets): Service {
+export function createChangeSetService(
+  changeSets: ChangeSets,
+  run: (request: RunRequest, requester: Requester) => Promise<ApplyChangesReply>,
+): Service {
   return implementService(ChangeSetService, {
     plan: ({ changes }, call) => changeSets.plan(changes, requesterOf(call)),
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
     apply: (request, call) => changeSets.apply(request.changes, requesterOf(call), request),
+    run: (request, call) => run(request, requesterOf(call)),
   });
 }

@@ -2,13 +2,15 @@
 
 /** Runs the writes of the JSON API as change sets, and turns a refused plan into an error. @module */
 
-import { create, type JsonObject, toBinary } from "@bufbuild/protobuf";
+import { create, type JsonObject, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { Ref } from "../../cosi/resource.ts";
 import {
+  type ApplyChangesReply,
   type ChangePlan,
   ChangePlanSchema,
   ChangeSetService,
   PlanRequestSchema,
+  type RunRequestSchema,
 } from "../../proto/gen/batuta/change_set_pb.ts";
 import {
   type Change,
@@ -53,19 +55,47 @@ function acknowledgementOf(id: string): Change {
   return writeOf("APPLY", { metadata, spec: {} });
 }
 
+function readFingerprint({ query: { fingerprint } }: ApiRequest): string {
+  // An unset variable in a script must not switch the check off.
+  if (fingerprint === "") throw invalid('the query parameter "fingerprint" is empty');
+  return fingerprint ?? "";
+}
+
 /** Applies changes, or only plans them with `dryRun`. Throws if the plan is refused. */
 export async function applyChanges(
   request: ApiRequest,
   changes: () => Change[],
 ): Promise<ChangePlan> {
-  const { dryRun, acceptRisk = [], fingerprint } = request.query;
-  // An unset variable in a script must not switch the check off.
-  if (fingerprint === "") throw invalid('the query parameter "fingerprint" is empty');
+  const { dryRun, acceptRisk = [] } = request.query;
+  const fingerprint = readFingerprint(request);
   const all = () => [...changes(), ...[...new Set(acceptRisk)].map(acknowledgementOf)];
   const { method } = ChangeSetService;
-  const { plan = create(ChangePlanSchema), written, failure } = dryRun
-    ? { plan: await call(request, method.plan, () => ({ changes: all() })), written: [] }
-    : await call(request, method.apply, () => ({ changes: all(), fingerprint: fingerprint ?? "" }));
+  return planOf(
+    request,
+    dryRun
+      ? { plan: await call(request, method.plan, () => ({ changes: all() })), written: [] }
+      : await call(request, method.apply, () => ({ changes: all(), fingerprint })),
+  );
+}
+
+/** Like {@linkcode applyChanges}, for an operation whose changes the server computes. */
+export async function runOperation(
+  request: ApiRequest,
+  operation: () => NonNullable<MessageInitShape<typeof RunRequestSchema>["operation"]>,
+): Promise<ChangePlan> {
+  const { dryRun = false, acceptRisk = [] } = request.query;
+  const options = { dryRun, acceptRisks: [...acceptRisk], fingerprint: readFingerprint(request) };
+  const { run } = ChangeSetService.method;
+  return planOf(request, await call(request, run, () => ({ ...options, operation: operation() })));
+}
+
+function planOf(
+  request: ApiRequest,
+  { plan = create(ChangePlanSchema), written, failure }: Pick<
+    ApplyChangesReply,
+    "plan" | "written" | "failure"
+  >,
+): ChangePlan {
   const problems: Problem[] = [...plan.preview?.problems ?? [], ...failure ? [failure] : []];
   const [first] = problems;
   if (first === undefined) return plan;

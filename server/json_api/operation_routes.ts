@@ -2,11 +2,14 @@
 
 /** Short routes for everyday operations. Each only builds the request of a gRPC method. @module */
 
-import type { DescMethod, JsonValue, MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../base/errors.ts";
+import type { DescMessage, DescMethod, JsonValue, MessageInitShape } from "@bufbuild/protobuf";
 import { refOf } from "../../cosi/resource.ts";
 import { notFound } from "../../cosi/state/rules.ts";
-import { HistoryService } from "../../proto/gen/batuta/history_pb.ts";
+import {
+  ChangePlanSchema,
+  ScaleOperationSchema,
+  UpgradeOperationSchema,
+} from "../../proto/gen/batuta/change_set_pb.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
 import { ClusterProgressSchema } from "../../proto/gen/batuta/progress_pb.ts";
 import {
@@ -18,10 +21,15 @@ import {
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { annotationsBefore } from "../../resources/system/revert.ts";
 import { decodeMessage } from "../../rpc/grpc/service.ts";
-import { applyChange, deletionOf, resultSchema, WRITE_QUERY, writeOf } from "./changes.ts";
+import {
+  applyChange,
+  replyOf,
+  resultSchema,
+  runOperation,
+  WRITE_QUERY,
+  writeOf,
+} from "./changes.ts";
 import { decodeJson, invalid } from "./decode.ts";
 import { refIn } from "./resource_routes.ts";
 import {
@@ -33,7 +41,6 @@ import {
   type Route,
   stream,
 } from "./route.ts";
-import { getType } from "./types_by_name.ts";
 
 const TAG = "operations";
 
@@ -121,28 +128,41 @@ const BACKUP: Route = {
 async function revert(request: ApiRequest): Promise<Reply> {
   const number = request.param("number");
   if (!/^\d{1,19}$/.test(number)) throw invalid("the URL needs the number of a change");
-  const change = await call(request, HistoryService.method.readChange, () => ({
-    number: BigInt(number),
-  }));
-  const { before, after, type, id } = change;
-  if (type === ConfigSecret.type || before === undefined && after === undefined) {
-    const why = type === ConfigSecret.type
-      ? 'it changed a secret; call batuta.SecretService/Set with "restoreVersion"'
-      : "the resource was too large to store in the history";
-    throw new CodedError("failedPrecondition", `Cannot revert change ${number}: ${why}`);
-  }
-  const ref = refOf(getType(type, "notFound"), id);
-  if (before === undefined) return await applyChange(request, () => deletionOf(ref));
-  const stored = await getResource(request, ref).catch((error) => {
-    if (codeOf(error) !== "notFound") throw error;
-    return undefined;
-  });
-  const annotations = annotationsBefore(change, stored?.metadata);
-  return await applyChange(request, () =>
-    writeOf("APPLY", {
-      metadata: { ...ref, labels: before.labels, annotations },
-      protoSpec: before.protoSpec.toBase64(),
-    }));
+  const value = { change: BigInt(number) };
+  return replyOf(request, await runOperation(request, () => ({ case: "revert", value })));
+}
+
+/** The route of an operation on a cluster, whose body is the operation's message. */
+function operationRoute(
+  name: "scale" | "upgrade",
+  input: DescMessage,
+  summary: string,
+): Route {
+  return {
+    method: "POST",
+    path: `/clusters/{cluster}/${name}`,
+    query: WRITE_QUERY,
+    hasBody: true,
+    async run(request) {
+      const plan = await runOperation(request, () => {
+        const [body, cluster] = [request.body(), request.param("cluster")];
+        if ((body.cluster || cluster) !== cluster) {
+          throw invalid(`"cluster" must be "${cluster}" as in the URL, or be left out`);
+        }
+        return name === "scale"
+          ? { case: name, value: decodeJson(ScaleOperationSchema, { ...body, cluster }) }
+          : { case: name, value: decodeJson(UpgradeOperationSchema, { ...body, cluster }) };
+      });
+      return { json: request.encoder.message(ChangePlanSchema, plan) };
+    },
+    describe: (schemas) => [{
+      id: name,
+      tag: TAG,
+      summary,
+      body: schemas.message(input),
+      reply: schemas.message(ChangePlanSchema),
+    }],
+  };
 }
 
 const REVERT: Route = {
@@ -217,6 +237,8 @@ export const OPERATION_ROUTES: readonly Route[] = [
   EXPLAIN,
   BACKUP,
   REVERT,
+  operationRoute("scale", ScaleOperationSchema, "Adds, removes or moves machines of a cluster"),
+  operationRoute("upgrade", UpgradeOperationSchema, "Starts, retries or aborts an upgrade"),
   ...[ManagementService.method.kubeconfig, ManagementService.method.talosconfig].map(clusterRoute),
   ...MachineOperationService.methods
     .filter(({ methodKind, input }) => methodKind === "unary" && "machine" in input.field)

@@ -17,8 +17,7 @@ import type { DiscoveryServices } from "../../talos/discovery.ts";
 import { createKubernetesCalls } from "../../talos/kubernetes_calls.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import type { Authorizer } from "../api/authorizer.ts";
-import type { ManagementHandlers } from "../api/management.ts";
-import { kubernetesUpgradeHandlers } from "../services/management/kubernetes_upgrades.ts";
+import { kubernetesUpgradeHandlers, preCheck } from "../services/management/kubernetes_upgrades.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 
@@ -43,20 +42,20 @@ export function kubernetesAdapters(
   };
 }
 
-/** The methods of the management service that share their logic with these controllers. */
-export function kubernetesUpkeepHandlers(
+/** The API methods and the pre-checks that share their logic with these controllers. */
+export function kubernetesUpkeep(
   authorizer: Authorizer,
   state: StateCore,
   { api, manifests, watches }: KubernetesAccess,
   sessions: Pick<TalosSessions, "open">,
-): ManagementHandlers {
+) {
   const reader = createReader({
     state,
     controller: "management",
     types: CATALOGUE,
     onRead: () => {},
   });
-  return kubernetesUpgradeHandlers({
+  const options = {
     authorizer,
     reader,
     api,
@@ -64,5 +63,6 @@ export function kubernetesUpkeepHandlers(
     manifests,
     clock,
     calls: createKubernetesCalls(sessions),
-  });
+  };
+  return { handlers: kubernetesUpgradeHandlers(options), preCheck: preCheck.bind(null, options) };
 }

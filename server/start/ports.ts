@@ -48,7 +48,8 @@ import { type ApiPort, listenConfigured } from "./api_port.ts";
 import type { WritePath } from "./change_sets.ts";
 import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
 import type { Gateway } from "./gateway.ts";
-import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
+import { createRunner } from "../services/operations/run.ts";
+import { kubernetesUpkeep } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
@@ -158,7 +159,8 @@ export async function serveApi(
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
-  { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
+  { service, history, book, factory, changeSets, gitSources: { requests }, policy, yamlSpecOf }:
+    WritePath,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
   const { authorizer } = apiPort;
@@ -169,7 +171,7 @@ export async function serveApi(
   const talos = openTalosAccess(context, apiPort, state, talosParts);
   const signIn = startSignIn(context, apiPort, state);
   const common = { state, authorizer, clock: systemClock };
-  const { requests } = gitSources;
+  const { handlers, preCheck } = kubernetesUpkeep(authorizer, state, planes, sessions);
   await apiPort.handTo({
     divert: talos.divert,
     services: [
@@ -189,7 +191,7 @@ export async function serveApi(
         planes,
       ),
       createMoveService({ ...checks, config, talos: machines }),
-      createChangeSetService(changeSets),
+      createChangeSetService(changeSets, createRunner({ ...common, changeSets, book, preCheck })),
       createSecretService({ ...common, changeSets, book }),
       ...standaloneServices(context, apiPort, state),
       createDryRunService({ ...checks, clock: systemClock }),
@@ -203,7 +205,7 @@ export async function serveApi(
         ...schematicHandlers(factory),
         ...talos.handlers,
         ...kubernetes.handlers,
-        ...kubernetesUpkeepHandlers(authorizer, state, planes, sessions),
+        ...handlers,
         ...logHandlers(authorizer, logs, (machine) => knownTokens(state, machine)),
       }),
     ],

@@ -5,7 +5,7 @@
 import { systemClock } from "../../base/clock.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
-import { readableChanges } from "../services/history/service.ts";
+import { readableChanges } from "../changes/history/readable.ts";
 import { createPreviewService } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";

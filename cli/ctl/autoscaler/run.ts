@@ -12,6 +12,7 @@ import { listenTls } from "../../../rpc/stream/tls_listener.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { applyChanges } from "../plan/change_set.ts";
 import { untilInterrupted } from "../signal.ts";
 import { cloudProviderService } from "./cloud_provider.ts";
 import { NodeGroups } from "./node_groups.ts";
@@ -37,8 +38,12 @@ export async function runAutoscaler(word: string, options: AutoscalerOptions): P
         "--tls-client-ca, or none and listen on loopback",
     );
   }
-  await withState(options, async (state) => {
-    const groups = new NodeGroups(state, await getCluster(state, word));
+  await withState(options, async (state, channel) => {
+    const groups = new NodeGroups(
+      state,
+      await getCluster(state, word),
+      (operation) => applyChanges(channel, operation),
+    );
     const names = (await groups.list()).map(({ id }) => id).join(", ") ||
       `no machine set yet (add the annotation ${AUTOSCALER_PREFIX}max)`;
     const address = { hostname: at.host, port: at.port };

@@ -29,9 +29,10 @@ import {
 import { checkExtensions } from "../settings/extensions.ts";
 import { patchItemOf } from "../settings/scope.ts";
 import { type VipOptions, vipPatchOf } from "../settings/vip.ts";
-import { readCount, readList, readSeconds } from "../usage.ts";
+import { readCount, readList, readSeconds, readSelector } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
-import { chooseVersions, claimNamed, listFree, pickFree, readInventory } from "./free_machines.ts";
+import { claimNamed, listFree, pickFree } from "../../../resources/machine/free_machines.ts";
+import { chooseVersions, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
 
 /** The options that describe a new cluster. */
@@ -201,6 +202,7 @@ export async function buildTemplate(
   claimNamed(inventory, named.flat(), taken);
   const candidates = new Set(inventory.machines.filter(({ metadata }) => taken.has(metadata.id)));
   for (const role of roles.filter(({ count }) => count > 0)) {
+    if (role.selector !== undefined) readSelector(role.selector);
     const selectors = await selectorsOf(state, role);
     for (const machine of selectors ? listFree(inventory, selectors) : []) candidates.add(machine);
   }

@@ -2,7 +2,8 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
-import { chooseVersions, claimNamed, pickFree } from "./free_machines.ts";
+import { claimNamed, pickFree } from "../../../resources/machine/free_machines.ts";
+import { chooseVersions } from "./free_machines.ts";
 import { inventoryOf, machineOf } from "./testing.ts";
 
 const INVENTORY = inventoryOf(

@@ -1,27 +1,25 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster scale`. @module */
+/** `batuta ctl cluster scale` and `batuta ctl machine move`. @module */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
-import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import type { ChangePlan, ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import type { Server } from "../answers.ts";
+import type { Confirmation } from "../confirm.ts";
 import { withState } from "../connect.ts";
 import { resolveMachines, withNamedMachines } from "../machine/name.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { readCount, readList, readTimeout } from "../usage.ts";
-import { readInventory } from "./free_machines.ts";
+import { readCount, readList, readSelector, readTimeout } from "../usage.ts";
+import type { WaitOptions } from "../wait_options.ts";
 import { getCluster } from "./list.ts";
 import { followProgress } from "./progress.ts";
-import { type ClusterFacts, planScaling } from "./scale_plan.ts";
-import { listSets } from "./sets.ts";
-import type { WaitOptions } from "../wait_options.ts";
 
 interface ScaleOptions extends ReviewOptions, WaitOptions {
   readonly controlPlanes?: string;
@@ -32,75 +30,99 @@ interface ScaleOptions extends ReviewOptions, WaitOptions {
   readonly selector?: string;
 }
 
-async function readFacts({ state, channel }: Server, cluster: string): Promise<ClusterFacts> {
-  const own = selectionOf({ [LABEL_CLUSTER]: cluster });
-  const [stored, sets, nodes, members, inventory] = await Promise.all([
-    findResource(state, Cluster, cluster),
-    listSets(state, cluster),
-    findResources(state, MachineSetNode, own),
-    findResources(state, ClusterMachineStatus, own),
-    readInventory({ state, channel }),
-  ]);
-  return {
-    cluster,
-    talos: stored?.spec.talosVersion ?? "",
-    sets,
-    nodes: nodes.filter(({ metadata }) => metadata.phase === "running"),
-    leaving: nodes.filter(({ metadata }) => metadata.phase !== "running"),
-    members: new Map(members.map((member) => [member.metadata.id, member])),
-    inventory,
-  };
-}
-
-/** The IDs of the sets and machines that no change writes or deletes. */
-function untouchedBy(changes: readonly Change[], { sets, nodes }: ClusterFacts): Set<string> {
-  const changed = changes.map(({ ref, resource }) =>
-    (ref ?? RawResource.fromWire(resource).metadata).id
+/** Reviews and applies a scaling. Returns the sets and machines that it leaves alone, if it changes any. */
+async function scale(
+  { state, channel }: Server,
+  value: MessageInitShape<typeof ScaleOperationSchema> & { readonly cluster: string },
+  confirmation: Confirmation & { readonly alwaysAsks?: boolean },
+  options: ReviewOptions,
+): Promise<Set<string> | undefined> {
+  const own = selectionOf({ [LABEL_CLUSTER]: value.cluster });
+  const all = [
+    ...await findResources(state, MachineSet, own),
+    ...await findResources(state, MachineSetNode, own),
+  ];
+  const untouched = new Set(
+    all.filter(({ metadata }) => metadata.phase === "running").map(({ metadata }) => metadata.id),
   );
-  return new Set([...sets, ...nodes].map(({ metadata }) => metadata.id)).difference(
-    new Set(changed),
-  );
+  const onPlan = ({ resources }: ChangePlan) =>
+    resources.forEach(({ ref }) => untouched.delete(ref?.id ?? ""));
+  try {
+    const isApplied = await reviewAndApply(channel, { case: "scale", value }, confirmation, {
+      ...options,
+      onPlan,
+    });
+    return isApplied ? untouched : undefined;
+  } catch (error) {
+    throw await withNamedMachines(state, error);
+  }
 }
 
 /** Changes the size of machine sets, or adds and removes named machines, and follows the cluster. */
 export async function runClusterScale(word: string, options: ScaleOptions): Promise<void> {
   const timeoutMs = readTimeout(options.timeout);
+  const { set = "", selector = "" } = options;
   const [add, remove] = [readList(options.add), readList(options.remove)];
-  const sizeOf = (option: string, text: string | undefined, least: number) =>
-    text === undefined ? undefined : readCount(option, text, least);
-  const controlPlanes = sizeOf("--control-planes", options.controlPlanes, 1);
-  const workers = sizeOf("--workers", options.workers, 0);
-  if ((controlPlanes ?? workers ?? add[0] ?? remove[0]) === undefined) {
+  const sizes = {
+    ...options.controlPlanes !== undefined &&
+      { controlPlanes: readCount("--control-planes", options.controlPlanes, 1) },
+    ...options.workers !== undefined && { workers: readCount("--workers", options.workers, 0) },
+  };
+  if ((sizes.controlPlanes ?? sizes.workers ?? add[0] ?? remove[0]) === undefined) {
     throw usageError("pass --control-planes, --workers, --add or --remove");
   }
+  // An unset variable in a script must not widen the choice.
+  if (options.set?.trim() === "") throw usageError("--set must not be empty");
+  if (options.selector !== undefined) readSelector(selector);
   await withState(options, async (state, channel) => {
-    const id = await getCluster(state, word);
-    const request = {
-      ...options,
-      controlPlanes,
-      workers,
+    const cluster = await getCluster(state, word);
+    const machines = {
       add: await resolveMachines(state, add),
       remove: await resolveMachines(state, remove),
     };
-    const facts = await readFacts({ state, channel }, id);
-    const named = async (error: unknown): Promise<never> => {
-      throw await withNamedMachines(state, error);
-    };
-    const changes = await Promise.try(planScaling, facts, request).catch(named);
-    if (
-      !await reviewAndApply(channel, changes, { question: `Scale cluster ${id}?` }, options).catch(
-        named,
-      )
-    ) {
-      return;
-    }
+    const request = { cluster, set, selector, ...sizes, ...machines };
+    const untouched = await scale({ state, channel }, request, {
+      question: `Scale cluster ${cluster}?`,
+    }, options);
+    if (untouched === undefined) return;
     if (!options.wait) {
       return console.log(
-        `cluster ${id} is scaling; to follow it, run "${sh`batuta ctl cluster status ${id}`}"`,
+        `cluster ${cluster} is scaling; to follow it, run "${sh`batuta ctl cluster status ${cluster}`}"`,
       );
     }
-    const untouched = untouchedBy(changes, facts);
-    await followProgress({ state, channel }, id, { state: "scaled", untouched }, timeoutMs);
-    console.log(`cluster ${id} is scaled`);
+    await followProgress({ state, channel }, cluster, { state: "scaled", untouched }, timeoutMs);
+    console.log(`cluster ${cluster} is scaled`);
+  });
+}
+
+/** Moves workers to another set of their cluster, which is created if it does not exist. */
+export async function runMachineMove(
+  words: readonly string[],
+  options: ReviewOptions & { readonly to: string },
+): Promise<void> {
+  const [names, set] = [readList(words), options.to.trim()];
+  if (names.length === 0 || set === "") {
+    throw usageError("name the machines, and a machine set with --to");
+  }
+  await withState(options, async (state, channel) => {
+    const move = await resolveMachines(state, names);
+    const node = await findResource(state, MachineSetNode, move[0] ?? "");
+    const cluster = node?.metadata.labels[LABEL_CLUSTER];
+    if (cluster === undefined) {
+      throw new CodedError(
+        "failedPrecondition",
+        `Cannot move machine "${
+          names[0]
+        }": it is in no cluster; "batuta ctl cluster scale --add" adds it to one`,
+      );
+    }
+    const question = `Move ${names.join(", ")} to machine set ${set}?`;
+    const request = { cluster, set, move, createSet: true };
+    if (!await scale({ state, channel }, request, { question, alwaysAsks: true }, options)) return;
+    console.log(
+      `moved ${
+        names.join(", ")
+      } to machine set ${set}; to follow the rollout, run "${sh`batuta ctl cluster status ${cluster}`}"`,
+    );
   });
 }

@@ -2,7 +2,6 @@
 
 /** Finds the machine sets of a cluster by their short names. @module */
 
-import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources, selectionOf } from "../../../cosi/typed.ts";
@@ -18,20 +17,4 @@ export async function listSets(state: State, cluster: string): Promise<SetResour
     .filter(({ metadata }) => metadata.phase === "running");
 }
 
-/** Finds a set by its ID, with or without the cluster's name in front. */
-export function findSet(sets: readonly SetResource[], cluster: string, word: string): SetResource {
-  const withId = (id: string) => sets.find(({ metadata }) => metadata.id === id);
-  const found = withId(word.trim()) ?? withId(`${cluster}-${word.trim()}`);
-  if (found !== undefined) return found;
-  throw new CodedError(
-    "notFound",
-    `Cannot find machine set "${word}" in cluster "${cluster}": its sets are ${
-      namesOfSets(sets) || "none"
-    }`,
-  );
-}
-
-/** The IDs of sets, for a message. */
-export function namesOfSets(sets: readonly SetResource[]): string {
-  return sets.map(({ metadata }) => metadata.id).join(", ");
-}
+export { findSet } from "../../../resources/cluster/set_names.ts";

@@ -4,9 +4,11 @@
 
 import { oneLine } from "../../../base/words.ts";
 import type { LiveView } from "../../../cosi/resource.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { nameOf, planUpgrade } from "../../../resources/cluster/upgrade_summary.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { describeRisk, verdictWordOf } from "../../../resources/risk/risk.ts";
 import { isColorTerminal } from "../../output_write.ts";
 import { createTable } from "../output/table.ts";
 
@@ -20,6 +22,19 @@ export function renderPlan(view: LiveView, cluster: string, wanted: ClusterSpec)
     .render(
       rows,
     );
+}
+
+/** The risks, and what holds for the whole cluster, which the table of machines does not show. */
+export function renderNotes({ preview }: ChangePlan): string {
+  const { actions = [], risks = [] } = preview ?? {};
+  return [
+    ...actions.filter(({ count }) => count === 0).map(({ text, isWarning }) =>
+      `${isWarning ? "Warning: " : ""}${text}`
+    ),
+    ...risks.map((risk) =>
+      `Risk ${risk.id} (${verdictWordOf(risk.verdict)}): ${describeRisk(risk)}`
+    ),
+  ].map((line) => `${line}\n`).join("");
 }
 
 /** The last log lines of the machines whose upgrade failed. */

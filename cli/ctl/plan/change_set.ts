@@ -2,14 +2,18 @@
 
 /** The client of the server's change sets: builds changes, plans them and applies them. @module */
 
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import { draftOf, newMetadata } from "../../../cosi/typed.ts";
-import { type ChangePlan, ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
+import {
+  type ChangePlan,
+  ChangeSetService,
+  type RunRequestSchema,
+} from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, ChangeSchema, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
@@ -24,6 +28,9 @@ import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */
 export const MAX_CHANGES = 10_000;
+
+/** An operation whose changes the server computes: a scaling, an upgrade or a revert. */
+export type ServerOperation = NonNullable<MessageInitShape<typeof RunRequestSchema>["operation"]>;
 
 /** A change that creates a resource, or replaces its spec, labels and annotations. */
 export function applyChange({ metadata, protoSpec, yamlSpec }: ResourceDraft): Change {
@@ -71,28 +78,42 @@ export async function planChanges(
   );
 }
 
+/** Asks the server for the plan of an operation, and for the changes that it would write. */
+export async function planOperation(
+  channel: Channel,
+  operation: ServerOperation,
+  { acceptRisk = [] }: RiskOptions,
+): Promise<{ plan: ChangePlan; changes: Change[] }> {
+  const { plan, changes } = await createClient(ChangeSetService, channel)
+    .run({ operation, dryRun: true, acceptRisks: parseRiskIds(acceptRisk) }).catch(
+      explainOldServer,
+    );
+  if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");
+  return { plan, changes };
+}
+
 /**
- * Applies the changes and returns their plan. A person at a terminal is asked to accept its risks.
+ * Applies changes or an operation, and returns the plan. A person at a terminal is asked to accept its risks.
  *
  * @throws CodedError if the server refuses the changes or stops writing. Its `details` have the
  * `plan` and the indexes of the `written` changes.
  */
 export async function applyChanges(
   channel: Channel,
-  changes: readonly Change[],
+  work: readonly Change[] | ServerOperation,
   options: RiskOptions & {
     readonly force?: boolean | undefined;
     readonly fingerprint?: string | undefined;
   } = {},
 ): Promise<ChangePlan> {
   const { force = false, fingerprint = "", acceptRisk = [] } = options;
-  if (fingerprint === "") await warnOfOwners(channel, changes);
+  if (fingerprint === "" && "length" in work) await warnOfOwners(channel, work);
   const client = createClient(ChangeSetService, channel);
-  const { plan, written, failure } = await client.apply({
-    changes: [...changes, ...acknowledgementsOf(options)],
-    force,
-    fingerprint,
-  }).catch(explainOldServer);
+  const { plan, written, failure } =
+    await ("length" in work
+      ? client.apply({ changes: [...work, ...acknowledgementsOf(options)], force, fingerprint })
+      : client.run({ operation: work, fingerprint, acceptRisks: parseRiskIds(acceptRisk) }))
+      .catch(explainOldServer);
   if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");
   const refusal = refusalOf(plan);
   if (refusal !== undefined) throw refusal;
@@ -100,7 +121,7 @@ export async function applyChanges(
   if (risks.length > 0) {
     confirmRisks(risks, options);
     const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
-    return await applyChanges(channel, changes, { ...options, acceptRisk: accepted });
+    return await applyChanges(channel, work, { ...options, acceptRisk: accepted });
   }
   if (failure === undefined) return plan;
   const total = plan.resources.filter(({ outcome }) => outcome !== "unchanged").length;

@@ -5,6 +5,7 @@
 import type { ResourceType } from "../../../cosi/resource.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import { type Content, draftOf, newMetadata } from "../../../cosi/typed.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -23,7 +24,9 @@ import {
   applyChanges,
   hasChanges,
   planChanges,
+  planOperation,
   refusalOf,
+  type ServerOperation,
 } from "./change_set.ts";
 import { formatEffects } from "./print.ts";
 import { checkDryRun, type RiskOptions } from "./risks.ts";
@@ -56,11 +59,14 @@ export function creationOf<T extends ResourceType>(
  */
 export async function reviewAndApply(
   channel: Channel,
-  changes: readonly Change[],
+  work: readonly Change[] | ServerOperation,
   confirmation: Confirmation & { readonly alwaysAsks?: boolean },
-  options: ReviewOptions,
+  options: ReviewOptions & { readonly onPlan?: (plan: ChangePlan) => void },
 ): Promise<boolean> {
-  const plan = await planChanges(channel, [...changes, ...acknowledgementsOf(options)]);
+  const plan = "length" in work
+    ? await planChanges(channel, [...work, ...acknowledgementsOf(options)])
+    : (await planOperation(channel, work, options)).plan;
+  options.onPlan?.(plan);
   const refusal = refusalOf(plan);
   if (refusal !== undefined) throw refusal;
   if (!hasChanges(plan)) {
@@ -80,7 +86,7 @@ export async function reviewAndApply(
   }
   if (asks) confirm(confirmation, options);
   else checkNotDeclined(options);
-  await applyChanges(channel, changes, {
+  await applyChanges(channel, work, {
     fingerprint: plan.fingerprint,
     yes: options.yes,
     acceptRisk: options.acceptRisk,

@@ -10,64 +10,29 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
-import { instantMs, refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../cosi/resource.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import { redactLogLine } from "../../../link/logs/log_secrets.ts";
 import type { MachineStore } from "../../../link/logs/machine_store.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
-import { type Role, satisfies } from "../../../resources/auth/roles.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { satisfies } from "../../../resources/auth/roles.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { permissionsOf } from "../../../resources/permissions.ts";
 import { type Decompress, encodeYamlSpec } from "../../../resources/yaml_spec.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { describeEvent } from "../../changes/history/event_text.ts";
+import { getReadable, listReadable } from "../../changes/history/readable.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
 
 /** How many of a machine's latest events are read, and how many characters of each are shown. */
 const EVENTS = 1_000;
 const EVENT_LENGTH = 1_000;
 
-/**
- * Empty if the change predates the current cluster of that name, whose roles may belong to other
- * users.
- */
-function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): string {
-  const present = state.peek(refOf(Cluster, cluster));
-  return present !== undefined && instantMs(present.metadata.created) <= timeMs ? cluster : "";
-}
-
-function roleToRead(change: PastChange): Role | undefined {
-  if (change.type === ConfigSecret.type) return change.cluster ? "Operator" : "Admin";
-  const type = KEPT_TYPES.get(change.type);
-  return type && permissionsOf(type).read;
-}
-
 function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[]): boolean {
   const text = `${actor} ${verb} ${type} ${id} ${cluster}`.toLowerCase();
   return words.every((word) => text.includes(word));
-}
-
-/** The changes that a caller may read. */
-export function readableChanges(
-  { authorizer, state }: { readonly authorizer: Authorizer; readonly state: StateView },
-  call: Caller,
-  all: readonly PastChange[],
-): PastChange[] {
-  const roles = new Map<string, Role>();
-  return all.flatMap((change) => {
-    const cluster = presentClusterOf(state, change);
-    const role = roles.get(cluster) ??
-      authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
-    roles.set(cluster, role);
-    const needed = roleToRead(change);
-    if (needed === undefined || !satisfies(role, needed)) return [];
-    return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
-  });
 }
 
 /** Creates the service. Without a change history it serves only events. */
@@ -79,19 +44,11 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
   readonly secretsOf: (machine: string) => readonly string[];
   readonly decompress: Decompress;
 }): Service {
-  const seenBy = (call: CallContext, isWanted: (change: PastChange) => boolean): PastChange[] => {
-    if (book === undefined) {
-      throw new CodedError(
-        "failedPrecondition",
-        "Cannot show changes: audit.enabled is false in the server configuration, so no change history is recorded",
-      );
-    }
-    return readableChanges({ authorizer, state }, call, book.list().filter(isWanted));
-  };
+  const sources = { authorizer, state, book };
   return implementService(HistoryService, {
     listChanges: (request, call) => {
       const words = request.search.slice(0, 256).toLowerCase().split(/\s+/).filter(Boolean);
-      const found = seenBy(call, (change) =>
+      const found = listReadable(sources, call, (change) =>
         change.timeMs >= request.sinceMs &&
         (["type", "id", "cluster"] as const).every((key) =>
           request[key] === "" || request[key] === change[key]
@@ -101,24 +58,14 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
       return { changes, total: found.length };
     },
     readChange: ({ number }, call) => {
-      const [change] = seenBy(call, (each) => each.number === number);
-      if (change?.type === ConfigSecret.type) {
-        const [before, after] = [change.before, change.after]
-          .map((content) => content && { ...content, yamlSpec: "{}" });
-        return { ...change, before, after };
-      }
-      const schema = KEPT_TYPES.get(change?.type ?? "")?.schema;
-      if (change === undefined || schema === undefined) {
-        throw new CodedError(
-          "notFound",
-          `Cannot show change ${number}: it has expired from the change history, or your role may not read it`,
-        );
-      }
+      const change = getReadable(sources, call, number);
+      const schema = KEPT_TYPES.get(change.type)?.schema;
       const [before, after] = [change.before, change.after].map((content) =>
-        content &&
-        {
+        content && {
           ...content,
-          yamlSpec: encodeYamlSpec(schema, fromBinary(schema, content.protoSpec), decompress),
+          yamlSpec: schema === undefined || change.type === ConfigSecret.type
+            ? "{}"
+            : encodeYamlSpec(schema, fromBinary(schema, content.protoSpec), decompress),
         }
       );
       return { ...change, before, after };

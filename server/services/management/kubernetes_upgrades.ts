@@ -62,7 +62,13 @@ const ADOPTIONS = ["none", "unowned", "all"] as const;
 export function kubernetesUpgradeHandlers(options: KubernetesUpgradeOptions): ManagementHandlers {
   return {
     kubernetesUpgradePreChecks: async ({ newVersion }, call) => {
-      const problems = await preCheck(options, newVersion.trim().replace(/^v/i, ""), call);
+      const { name } = await enter(options, call);
+      const problems = await preCheck(
+        options,
+        name,
+        newVersion.trim().replace(/^v/i, ""),
+        call.signal,
+      );
       return { ok: problems.length === 0, reason: problems.join("\n") };
     },
     kubernetesSyncManifests: (request, call) => sync(options, request, call),
@@ -84,13 +90,15 @@ async function enter({ authorizer, reader }: KubernetesUpgradeOptions, call: Cal
   return { name, cluster, rollout: rollout.spec };
 }
 
-async function preCheck(
+/** The problems that an upgrade of a cluster to a Kubernetes version would have. */
+export async function preCheck(
   options: KubernetesUpgradeOptions,
+  name: string,
   target: string,
-  call: CallContext,
+  signal: AbortSignal,
 ): Promise<string[]> {
   const { reader, api } = options;
-  const { name, rollout } = await enter(options, call);
+  const { spec: rollout } = await reader.get(KubernetesRollout, name);
   const offered = new Set(
     (await reader.list(OfferedTalosVersion)).flatMap(({ spec }) =>
       spec.compatibleKubernetesVersions
@@ -109,7 +117,7 @@ async function preCheck(
     members: await readMembers(name, rollout, options.watches.look(name), reader),
     reader,
     kubernetes: api,
-    signal: call.signal,
+    signal,
   });
   return problems;
 }

@@ -82,7 +82,8 @@ export const RESOURCE_STEPS: Steps = {
     match(await block(page, "Diff"), /-.*red.*\n\+.*blue/);
     await assertAccessible(page);
     await press(page, "Revert");
-    match(await block(page, "Command"), /tint: red/);
+    match(await block(page, "Command"), /ctl revert \d+/);
+    await see(page.getByRole("region", { name: "Requested changes" }), /\+.*tint: red/);
     await confirmPreview(page, "Revert");
     await runsWith("red");
     await press(page, "Revert");

@@ -16,7 +16,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts, Panel } from "../../core/parts/page.tsx";
 import { Link } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
-import { revertPlan } from "../../core/preview/revert.ts";
+import { revertPlan } from "../../core/preview/operation.ts";
 import { findType, needToWrite } from "../resources/known_types.ts";
 
 /** Loads a change by its number and shows it. */
@@ -82,7 +82,7 @@ function Details({ change }: { change: PastChange }) {
             propose({
               title: `Revert the change of ${id}`,
               verb: "Revert",
-              plan: (api) => revertPlan(api, type, change),
+              plan: (api) => revertPlan(api, change.number),
             })}
         />
       </div>

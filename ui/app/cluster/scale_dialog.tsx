@@ -10,9 +10,11 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
+import { operationPlan } from "../../core/preview/operation.ts";
 import { usePropose } from "../../core/preview/proposal.ts";
+import { ctl } from "../../core/text/safe.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
-import { draftOfSet, newSetDraft, problemsOfSet, setCreation, setScaling } from "./set_draft.ts";
+import { draftOfSet, newSetDraft, scalingOf, type SetDraft } from "./set_draft.ts";
 import { SetFields } from "./set_fields.tsx";
 
 interface ScaleProps {
@@ -35,6 +37,20 @@ export function ScaleDialog(props: ScaleProps) {
   );
 }
 
+/** `ctl cluster scale` cannot change the class of a set. */
+function commandOf(cluster: string, set: string, before: SetDraft, draft: SetDraft): string {
+  if (draft.takesAll || draft.machineClass !== before.machineClass) return "";
+  const listed = (flag: string, ids: ReadonlySet<string>) =>
+    ids.size > 0 ? [flag, [...ids].join(",")] : [];
+  const flags = draft.machineClass === ""
+    ? [
+      ...listed("--add", draft.machines.difference(before.machines)),
+      ...listed("--remove", before.machines.difference(draft.machines)),
+    ]
+    : [draft.isControlPlane ? "--control-planes" : "--workers", String(draft.size)];
+  return ctl("cluster", "scale", cluster, "--set", set, ...flags);
+}
+
 function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view: LiveView }) {
   const propose = usePropose();
   const [before] = useState(() => {
@@ -46,13 +62,15 @@ function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view
     return before ??
       newSetDraft(!sets.some((one) => one.isControlPlane), sets.map(({ name }) => name));
   });
+  const title = before ? `Scale ${set}` : `Add set ${cluster}-${draft.name.trim()}`;
+  const value = { ...scalingOf(cluster, draft, before), ...before && { set } };
+  const isTaken = !before && view(MachineSet).has(`${cluster}-${value.set}`);
   const preview = () =>
     propose({
-      title: before ? `Scale ${set}` : `Add set ${cluster}-${draft.name.trim()}`,
+      title,
       plan: async (api) => ({
-        steps: before ? await setScaling(api, set, before, draft) : setCreation(cluster, draft),
-        problems: problemsOfSet(draft),
-        name: cluster,
+        ...await operationPlan(api, title, { case: "scale", value }),
+        command: before && commandOf(cluster, set, before, draft),
         follow: [refOf(Cluster, cluster)],
       }),
       onDone: onClose,
@@ -62,7 +80,8 @@ function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view
       onSubmit={preview}
       submit="Preview"
       needs={clusterOperatorRole(cluster)}
-      disabled={draft === before && "No changes to apply"}
+      disabled={draft === before && "No changes to apply" ||
+        isTaken && "A machine set has this name"}
     >
       <SetFields draft={draft} onChange={setDraft} before={before} />
     </Form>

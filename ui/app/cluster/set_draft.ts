@@ -1,27 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The form state of a machine set, and the resource writes that create or scale the set.
+ * The form state of a machine set, and the operation that creates or scales the set.
  *
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import {
-  MachineSetSpec_MachineAllocation_Type as Allocation,
-  MachineSetSpec_UpdateStrategy as Strategy,
-} from "../../../proto/gen/omni/specs_pb.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetSpec_MachineAllocation_Type as Allocation } from "../../../proto/gen/omni/specs_pb.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import type { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-  LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import type { Api } from "../../core/connection/api.ts";
-import { creation, removal, type Step, update } from "../../core/preview/steps.ts";
 
 /** The desired state of a machine set, as edited in a form. */
 export interface SetDraft {
@@ -77,75 +70,25 @@ export function sizeOfSet({ machineClass, machines, takesAll, size }: SetDraft):
 /** The refusal of a cluster without control planes, which the server would accept. */
 export const NO_CONTROL_PLANE = "A cluster needs at least one control plane, to run etcd.";
 
-/** Finds likely mistakes that the server would accept. */
-export function problemsOfSet(draft: SetDraft): string[] {
-  return draft.isControlPlane && sizeOfSet(draft) === 0 ? [NO_CONTROL_PLANE] : [];
-}
-
-function labelsOf(cluster: string, { isControlPlane }: SetDraft): Record<string, string> {
+/**
+ * The operation that turns a stored set into the draft, or creates it. It has only the machines that
+ * the user has added or removed, so a machine that another user added is kept.
+ */
+export function scalingOf(cluster: string, draft: SetDraft, before?: SetDraft) {
+  const { name, isControlPlane, machineClass, takesAll, size, machines } = draft;
+  const target = { cluster, set: name.trim(), createSet: before === undefined };
+  if (machineClass !== "") {
+    const count = takesAll
+      ? { takeAll: true }
+      : isControlPlane
+      ? { controlPlanes: size }
+      : { workers: size };
+    return { ...target, ...count, machineClass };
+  }
+  const present = before?.machines ?? new Set<string>();
   return {
-    [LABEL_CLUSTER]: cluster,
-    [isControlPlane ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE]: "",
+    ...target,
+    add: [...machines.difference(present)],
+    remove: [...present.difference(machines)],
   };
-}
-
-function allocationOf({ machineClass: name, takesAll, size }: SetDraft) {
-  return takesAll ? { name, allocationType: Allocation.Unlimited } : { name, machineCount: size };
-}
-
-function nodeCreations(cluster: string, set: string, draft: SetDraft): Step[] {
-  const labels = { ...labelsOf(cluster, draft), [LABEL_MACHINE_SET]: set };
-  return [...draft.machines].map((id) => creation(MachineSetNode, id, { spec: {}, labels }));
-}
-
-/** Returns the writes that create a machine set and add its machines. */
-export function setCreation(cluster: string, draft: SetDraft): Step[] {
-  const [id, labels] = [`${cluster}-${draft.name.trim()}`, labelsOf(cluster, draft)];
-  const spec = { updateStrategy: Strategy.Rolling };
-  return draft.machineClass === ""
-    ? [creation(MachineSet, id, { spec, labels }), ...nodeCreations(cluster, id, draft)]
-    : [
-      creation(MachineSet, id, {
-        spec: { ...spec, machineAllocation: allocationOf(draft) },
-        labels,
-      }),
-    ];
-}
-
-/** Writes only the differences from `before`, so a machine that another user added is kept. */
-export async function setScaling(
-  api: Pick<Api, "find" | "list">,
-  id: string,
-  before: SetDraft,
-  draft: SetDraft,
-): Promise<Step[]> {
-  const set = await api.find(MachineSet, id);
-  if (set === undefined) {
-    throw new CodedError("notFound", `Cannot scale machine set "${id}": it was deleted`);
-  }
-  const allocationKey = (one: SetDraft) => one.machineClass && JSON.stringify(allocationOf(one));
-  if (allocationKey(draftOfSet(set, [])) !== allocationKey(before)) {
-    throw new CodedError(
-      "conflict",
-      `Cannot scale machine set "${id}": another user has changed its machine class or size; close the form and open it again`,
-    );
-  }
-  if (draft.machineClass !== "") {
-    const { $typeName: _type, machineClass: _class, ...others } = set.spec;
-    return [
-      update(MachineSet, set, { spec: { ...others, machineAllocation: allocationOf(draft) } }),
-    ];
-  }
-  const leaving = before.machines.difference(draft.machines);
-  const nodes = await api.list(MachineSetNode, { [LABEL_MACHINE_SET]: id });
-  // Add machines before removing any, so that old control planes keep etcd until new ones join.
-  return [
-    ...nodeCreations(set.metadata.labels[LABEL_CLUSTER] ?? "", id, {
-      ...draft,
-      machines: draft.machines.difference(before.machines),
-    }),
-    ...nodes.filter(({ metadata }) => leaving.has(metadata.id)).map((node) =>
-      removal(MachineSetNode, node)
-    ),
-  ];
 }

@@ -89,7 +89,7 @@ export function UpgradeScreen({ params: [id = ""] }: { readonly params: readonly
       needs: clusterOperatorRole(id),
       run: () =>
         propose({
-          ...upgradeProposal(`${label}: ${id}`, id, view, request),
+          ...upgradeProposal(`${label}: ${id}`, id, request),
           onDone: () => navigate(path`/clusters/${id}/upgrade`, { replace: true }),
         }),
     });
@@ -158,7 +158,7 @@ function Upgrade({ cluster, view }: UpgradeProps) {
       )}
       {isDone && !isComplete && <BootstrapManifests id={id} />}
       <div className="split">
-        <Versions {...{ cluster, view, wanted, setTalos, setKubernetes }} />
+        <Versions {...{ cluster, wanted, setTalos, setKubernetes }} />
         <Gates cluster={cluster} view={view} wanted={wanted} />
       </div>
       {(isPlan || isDone) && <Machines {...{ cluster, view, wanted, isPlan }} />}
@@ -174,13 +174,13 @@ function Upgrade({ cluster, view }: UpgradeProps) {
   );
 }
 
-interface VersionsProps extends UpgradeProps {
+interface VersionsProps extends Pick<UpgradeProps, "cluster"> {
   readonly wanted: ClusterSpec;
   setTalos(version: string): void;
   setKubernetes(version: string): void;
 }
 
-function Versions({ cluster, view, wanted, setTalos, setKubernetes }: VersionsProps) {
+function Versions({ cluster, wanted, setTalos, setKubernetes }: VersionsProps) {
   const { metadata: { id }, spec } = cluster;
   const { talosVersion: talos, kubernetesVersion: kubernetes } = wanted;
   const propose = usePropose();
@@ -212,7 +212,7 @@ function Versions({ cluster, view, wanted, setTalos, setKubernetes }: VersionsPr
         needs={clusterOperatorRole(id)}
         disabled={Object.keys(request).length === 0 && "Choose another version"}
         onSubmit={() =>
-          propose({ ...upgradeProposal(`Upgrade ${id}`, id, view, request), verb: "Start" })}
+          propose({ ...upgradeProposal(`Upgrade ${id}`, id, request), verb: "Start" })}
       >
         <div className="fields">
           <Select

@@ -11,16 +11,13 @@ import type { Lookup } from "../../../cosi/lookup.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-  LABEL_WORKER_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { machineRef, type MachineRow } from "../fleet/row.ts";
+import type { Api } from "../connection/api.ts";
+import { operationPlan } from "../preview/operation.ts";
 import type { Plan } from "../preview/proposal.ts";
 import { creation, removal, update, type Write } from "../preview/steps.ts";
 import { ctl } from "../text/safe.ts";
@@ -110,21 +107,25 @@ export async function planLabels(
 
 /** Adds machines to a machine set. */
 export async function planJoin(
-  api: Lookup,
+  api: Api,
   rows: readonly MachineRow[],
-  { metadata: set }: Resource<typeof MachineSet>,
+  { metadata: { id: set, labels } }: Resource<typeof MachineSet>,
 ): Promise<Plan> {
   const nodes = await readFor(api, MachineSetNode, rows);
-  const labels = {
-    [LABEL_CLUSTER]: set.labels[LABEL_CLUSTER] ?? "",
-    [LABEL_MACHINE_SET]: set.id,
-    [LABEL_CONTROL_PLANE_ROLE in set.labels ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE]: "",
+  const holderOf = ({ id, cluster }: MachineRow) =>
+    nodes.get(id)?.metadata.labels[LABEL_CLUSTER] ?? cluster;
+  const free = rows.filter((row) => !holderOf(row));
+  const skipped = rows.filter(holderOf).map((row) =>
+    `${row.name}: it is in cluster "${holderOf(row)}"`
+  );
+  if (free.length === 0) return { steps: [], skipped };
+  const value = { cluster: labels[LABEL_CLUSTER] ?? "", set, add: free.map(({ id }) => id) };
+  return {
+    ...await operationPlan(api, `Add machines to ${set}`, { case: "scale", value }),
+    command: ctl("cluster", "scale", value.cluster, "--set", set, "--add", value.add.join(",")),
+    follow: free.map(machineRef),
+    skipped,
   };
-  const plan = forEach(rows, ({ id, cluster }) => {
-    const holder = nodes.get(id)?.metadata.labels[LABEL_CLUSTER] ?? cluster;
-    return holder ? `it is in cluster "${holder}"` : creation(MachineSetNode, id, { labels });
-  });
-  return { ...plan, name: set.labels[LABEL_CLUSTER], follow: plan.steps.map(machineRef) };
 }
 
 /** Removes machines that are not in a cluster from the server. */

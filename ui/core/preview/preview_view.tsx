@@ -173,7 +173,28 @@ function Request({ plan }: { plan: Plan }) {
                 />
               </details>
             )
+            : step.parts
+            ? <Parts of={step.parts} />
             : <Text value={step.text} />}
+        </li>
+      ))}
+      {more}
+    </ul>
+  );
+}
+
+function Parts({ of }: { of: readonly { text: string; diff: string }[] }) {
+  const [first, more] = useFirst(of);
+  return (
+    <ul className="stack tight">
+      {first.map(({ text, diff }, at) => (
+        <li key={at}>
+          <details open={of.length === 1}>
+            <summary>
+              <Text value={text} />
+            </summary>
+            <Diff unified={diff} />
+          </details>
         </li>
       ))}
       {more}

@@ -22,6 +22,8 @@ export interface Write {
 /** A step that is not a resource write. Its result is shown after it has run. */
 interface Call {
   readonly text: string;
+  /** The writes that the server makes for it, each with a unified diff. */
+  readonly parts?: readonly { readonly text: string; readonly diff: string }[];
   run(api: Api): Promise<ReactNode | void>;
 }
 

@@ -35,7 +35,7 @@ function Suspect({ patch, cluster }: { patch: Patch; cluster: string }) {
     propose({
       title: `Revert the change of ${id}`,
       verb: "Revert",
-      plan: async (api) => (await import("../preview/revert.ts")).patchRevertPlan(api, change),
+      plan: async (api) => (await import("../preview/operation.ts")).revertPlan(api, change),
     });
   return (
     <div className="row">

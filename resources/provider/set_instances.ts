@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The instances of an autoscaled machine set: its machines, and the machines that it waits for. @module */
+
+import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import { ClusterMachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
+import type { MachineSet } from "../cluster/machine_set.ts";
+import type { MachineSetNode } from "../cluster/machine_set_node.ts";
+import { sizeOf } from "../cluster/set_allocation.ts";
+import { ANNOTATION_LEAVE_FIRST, LABEL_MACHINE_SET } from "../labels.ts";
+import type { ClusterMachineRequestStatus } from "./cluster_machine_request_status.ts";
+
+/** A machine of a set, or a machine request that is still being provisioned. */
+export interface Instance {
+  readonly id: string;
+  readonly isMachine: boolean;
+  readonly isLeaving: boolean;
+  /** Why the provisioning has failed. */
+  readonly error?: string;
+}
+
+/** Lists the instances of a set, from the nodes and machine requests of its cluster. */
+export function instancesOf(
+  set: Resource<typeof MachineSet>,
+  nodes: readonly Resource<typeof MachineSetNode>[],
+  requests: readonly Resource<typeof ClusterMachineRequestStatus>[],
+): Instance[] {
+  const isOwn = ({ metadata }: Resource<ResourceType>) =>
+    metadata.labels[LABEL_MACHINE_SET] === set.metadata.id;
+  const taken = new Set(nodes.map(({ metadata }) => metadata.id));
+  const own = nodes.filter(isOwn).map(({ metadata }) => metadata);
+  const awaited = requests.filter(isOwn).filter(({ spec }) =>
+    !taken.has(spec.machineUuid) && spec.stage !== Stage.DEPROVISIONING
+  );
+  // A removal mark is stale if the set grew again before the machine left.
+  const hasSurplus =
+    own.filter(({ phase }) => phase === "running").length + awaited.length > sizeOf(set);
+  const marked = new Set(
+    hasSurplus ? set.metadata.annotations[ANNOTATION_LEAVE_FIRST]?.split(/[\s,]+/) : [],
+  );
+  return [
+    ...own.map(({ id, phase }) => ({
+      id,
+      isMachine: true,
+      isLeaving: phase !== "running" || marked.has(id),
+    })),
+    ...awaited.map(({ metadata: { id }, spec }) => ({
+      id,
+      isMachine: false,
+      isLeaving: marked.has(id),
+      error: spec.stage === Stage.FAILED ? spec.error : "",
+    })),
+  ];
+}

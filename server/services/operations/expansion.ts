@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The result of translating an operation into the changes of a change set. @module */
+
+import type { Ref } from "../../../cosi/resource.ts";
+import type { Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
+
+/** The changes of an operation, and what their plan cannot know. */
+export interface Expansion {
+  readonly changes: readonly Change[];
+  /** Further effects. One without a weight is a warning. */
+  readonly notes?: readonly {
+    readonly ref: Ref;
+    readonly text: string;
+    readonly weight?: Weight;
+  }[];
+  /** Valid changes are written whatever their predicted effects are. */
+  readonly isForced?: boolean;
+  /** Chooses the risks that the request itself acknowledges. */
+  readonly accepts?: (risks: readonly Risk[]) => Risk[];
+  /** Runs once the changes are known to be valid and allowed. Throws to refuse them. */
+  readonly check?: () => Promise<void>;
+}

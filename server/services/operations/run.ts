@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs the operations that every client shares: scaling, upgrading and reverting.
+ *
+ * An operation only computes changes from the current state. The change set then authorizes, plans,
+ * writes and records them as the caller's own.
+ *
+ * @module
+ */
+
+import { create, equals } from "@bufbuild/protobuf";
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { createKeyedLock } from "../../../base/keyed_lock.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { notFound } from "../../../cosi/state/rules.ts";
+import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import {
+  type ApplyChangesReply,
+  ApplyChangesReplySchema,
+  type ChangePlan,
+  type RunRequest,
+} from "../../../proto/gen/batuta/change_set_pb.ts";
+import { ActionSchema, type Change, ChangeSchema } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { clusterOfRisk, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import type { Caller } from "../../../rpc/grpc/caller.ts";
+import { changeMessageOf } from "../../../templates/change_messages.ts";
+import type { ChangeSets } from "../../changes/change_sets.ts";
+import { getReadable, type HistorySources } from "../../changes/history/readable.ts";
+import { createFilteredView, readRef } from "../../view/filtered_view.ts";
+import type { Requester } from "../../view/preview/trial.ts";
+import type { Expansion } from "./expansion.ts";
+import { expandRevert } from "./revert.ts";
+import { planScaling } from "./scale.ts";
+import { readClusterFacts, readInventory } from "./scale_facts.ts";
+import { expandUpgrade } from "./upgrade.ts";
+
+/** The dependencies of the operations. */
+export interface RunOptions extends HistorySources {
+  readonly changeSets: ChangeSets;
+  readonly clock: Pick<Clock, "nowMs">;
+  /** Returns the problems that the Kubernetes pre-checks find for a version. */
+  readonly preCheck: (cluster: string, version: string, signal: AbortSignal) => Promise<string[]>;
+}
+
+/** How often an operation starts again because a controller has changed one of its resources. */
+const MAX_ATTEMPTS = 5;
+
+function getCluster(
+  { authorizer, state }: RunOptions,
+  caller: Caller,
+  id: string,
+): Resource<typeof Cluster> {
+  if (id === "") throw new CodedError("invalidArgument", 'The operation has no "cluster"');
+  const ref = readRef(refOf(Cluster, id));
+  authorizer.allow(caller, "get", ref);
+  const cluster = peekResource(state, Cluster, id);
+  if (cluster === undefined) throw notFound(ref);
+  if (cluster.metadata.phase === "running") return cluster;
+  throw new CodedError("notFound", `Cluster "${id}" is being removed`);
+}
+
+async function expand(
+  options: RunOptions,
+  { operation }: RunRequest,
+  requester: Requester,
+): Promise<Expansion> {
+  const { authorizer, state, clock, preCheck } = options;
+  const { caller } = requester;
+  const view = createFilteredView(authorizer, state, caller);
+  if (operation.case === undefined) {
+    throw new CodedError(
+      "invalidArgument",
+      'The request has none of "scale", "upgrade" and "revert"',
+    );
+  }
+  if (operation.case === "revert") {
+    return expandRevert(view, getReadable(options, caller, operation.value.change));
+  }
+  const cluster = getCluster(options, caller, operation.value.cluster);
+  if (operation.case === "upgrade") {
+    return expandUpgrade(
+      state,
+      cluster,
+      operation.value,
+      (id, version) => preCheck(id, version, requester.signal),
+    );
+  }
+  const facts = readClusterFacts(state, cluster, clock.nowMs());
+  return {
+    changes: await planScaling(facts, operation.value, () => readInventory(state, view)),
+    // Nobody reads the autoscaler's plan. The controllers still hold a machine that has a risk.
+    isForced: operation.value.autoscaleBy !== undefined,
+  };
+}
+
+function acknowledgementOf(id: string): Change {
+  const cluster = clusterOfRisk(id);
+  if (cluster === undefined) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot accept ${JSON.stringify(id.slice(0, 100))}: it is not the ID of a risk`,
+    );
+  }
+  const content = { labels: { [LABEL_CLUSTER]: cluster }, spec: {} };
+  const resource = draftOf(RiskAcknowledgement, newMetadata(RiskAcknowledgement, id), content);
+  return changeMessageOf({ verb: "update", resource });
+}
+
+function isValid({ resources }: ChangePlan): boolean {
+  return resources.every(({ outcome }) => outcome !== "refused");
+}
+
+async function runOnce(
+  { changeSets }: RunOptions,
+  { dryRun, fingerprint, acceptRisks }: RunRequest,
+  { changes: own, notes = [], isForced = false, accepts, check }: Expansion,
+  requester: Requester,
+): Promise<ApplyChangesReply> {
+  const withAcknowledgements = (
+    ids: readonly string[],
+  ) => [...own, ...[...new Set(ids)].map(acknowledgementOf)];
+  let changes = withAcknowledgements(acceptRisks);
+  const owners = changeSets.owners(own, requester);
+  let plan = dryRun || accepts || check ? await changeSets.plan(changes, requester) : undefined;
+  if (plan !== undefined && isValid(plan)) await check?.();
+  const accepted = accepts?.(plan?.preview?.risks ?? []).map(({ id }) => id) ?? [];
+  if (accepted.length > 0) {
+    changes = withAcknowledgements([...acceptRisks, ...accepted]);
+    if (dryRun) plan = await changeSets.plan(changes, requester);
+  }
+  if (isForced && plan?.preview !== undefined && isValid(plan)) plan.preview.problems = [];
+  const reply = dryRun
+    ? create(ApplyChangesReplySchema, { plan })
+    : await changeSets.apply(changes, requester, isForced ? { force: true } : { fingerprint });
+  const ref = reply.plan?.resources[0]?.ref;
+  reply.plan?.preview?.actions.push(
+    ...notes.map((note) => create(ActionSchema, { ...note, isWarning: note.weight === undefined })),
+    ...owners.map((text) => create(ActionSchema, { ref, text, isWarning: true })),
+  );
+  return { ...reply, changes };
+}
+
+function isSame(a: readonly Change[], b: readonly Change[]): boolean {
+  return a.length === b.length && a.every((each, at) => b[at] && equals(ChangeSchema, each, b[at]));
+}
+
+/** Creates the handler of `ChangeSetService.Run`. */
+export function createRunner(
+  options: RunOptions,
+): (request: RunRequest, requester: Requester) => Promise<ApplyChangesReply> {
+  const turns = createKeyedLock();
+  const run = async (request: RunRequest, requester: Requester) => {
+    let expansion = await expand(options, request, requester);
+    for (let attempt = 1;; attempt++) {
+      const reply = await runOnce(options, request, expansion, requester);
+      const hasFailed = reply.failure !== undefined || reply.plan?.preview?.problems.length !== 0;
+      if (!hasFailed || reply.written.length > 0 || attempt === MAX_ATTEMPTS) return reply;
+      const next = await expand(options, request, requester);
+      if (isSame(expansion.changes, next.changes)) return reply;
+      expansion = next;
+    }
+  };
+  return (request, requester) => {
+    const { operation, dryRun } = request;
+    if (dryRun || operation.case !== "scale") return run(request, requester);
+    // Two scalings to one size must not each add the missing machines.
+    const { metadata } = getCluster(options, requester.caller, operation.value.cluster);
+    return turns(metadata.id, () => run(request, requester));
+  };
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads what a scaling needs to know of a cluster and of the free machines. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { compareNames } from "../../../base/words.ts";
+import { whyNotFree } from "../../../controllers/allocation/candidates.ts";
+import { type SetMember, setMembersOf } from "../../../controllers/allocation/members.ts";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import type { Inventory } from "../../../resources/machine/free_machines.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { readerOf } from "../../view/preview/context.ts";
+
+/** A machine set. */
+export type SetResource = Resource<typeof MachineSet>;
+
+/** A cluster with its machines, and without the sets that are being deleted. */
+export interface ClusterFacts {
+  readonly cluster: Resource<typeof Cluster>;
+  readonly sets: readonly SetResource[];
+  readonly members: readonly SetMember[];
+  readonly requests: readonly Resource<typeof ClusterMachineRequestStatus>[];
+}
+
+/** Reads a cluster that the caller may read. */
+export function readClusterFacts(
+  state: StateView,
+  cluster: Resource<typeof Cluster>,
+  nowMs: number,
+): ClusterFacts {
+  const own = <T extends ResourceType>(type: T) =>
+    listResources(state, type, { [LABEL_CLUSTER]: cluster.metadata.id });
+  return {
+    cluster,
+    sets: own(MachineSet).filter(({ metadata }) => metadata.phase === "running"),
+    members: setMembersOf(
+      own(MachineSetNode),
+      own(ClusterMachine),
+      own(ClusterMachineStatus),
+      nowMs,
+    ),
+    requests: own(ClusterMachineRequestStatus),
+  };
+}
+
+/** Reads the machines of the caller's `view`. */
+export async function readInventory(state: StateView, view: StateView): Promise<Inventory> {
+  const machines = [...await readerOf(view).list(MachineStatus)];
+  const unavailable = new Map<string, string>();
+  for (const machine of machines) {
+    unavailable.set(machine.metadata.id, await whyNotFree(machine, {}, readerOf(state)) ?? "");
+  }
+  const nameOf = ({ spec }: Resource<typeof MachineStatus>) => spec.network?.hostname ?? "";
+  return {
+    machines: machines.sort((a, b) => compareNames(nameOf(a), nameOf(b))),
+    clusters: new Map(
+      view.snapshot(MachineSetNode)
+        .map(({ metadata }) => [metadata.id, metadata.labels[LABEL_CLUSTER] ?? ""]),
+    ),
+    unavailable,
+    offers: listResources(state, OfferedTalosVersion),
+  };
+}
+
+/** The machines of a set, with those that are being removed. */
+export function membersOf(
+  { members }: ClusterFacts,
+  { metadata: { id } }: SetResource,
+): SetMember[] {
+  return members.filter(({ node }) => node.metadata.labels[LABEL_MACHINE_SET] === id);
+}
+
+/** The error of a scaling that the state of a set does not allow. */
+export function refusalOfSet({ metadata }: SetResource, reason: string): CodedError {
+  return new CodedError(
+    "failedPrecondition",
+    `Cannot scale machine set "${metadata.id}": ${reason}`,
+  );
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Plans an operation whose changes the server computes: a scaling, an upgrade or a revert. @module */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import {
+  ChangeSetService,
+  type RunRequestSchema,
+} from "../../../proto/gen/batuta/change_set_pb.ts";
+import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
+import type { Api } from "../connection/api.ts";
+import { ctl } from "../text/safe.ts";
+import type { Plan } from "./proposal.ts";
+
+/** One of the operations of `ChangeSetService.Run`. */
+export type ServerOperation = NonNullable<MessageInitShape<typeof RunRequestSchema>["operation"]>;
+
+/** The codes with which the server refuses an operation before it has a plan. */
+const REFUSALS = ["failedPrecondition", "invalidArgument", "notFound"];
+
+/** The server's plan, with one step that applies exactly that plan. */
+export async function operationPlan(
+  api: Api,
+  text: string,
+  operation: ServerOperation,
+): Promise<Plan> {
+  const client = api.client(ChangeSetService);
+  const reply = await client.run({ operation, dryRun: true }).catch((error) => {
+    if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
+    return formatError(error);
+  });
+  if (typeof reply === "string") return { steps: [], problems: [reply] };
+  const { preview, resources = [], hostnames = {}, fingerprint = "" } = reply.plan ?? {};
+  const changed = resources.filter(({ outcome }) => outcome !== "unchanged");
+  const parts = changed.map(({ ref: { type = "", id = "" } = {}, outcome, diff }) => ({
+    text: `${type.split(".")[0]}/${hostnames[id] ?? id} ${outcome}`,
+    diff,
+  }));
+  const run = async () => {
+    const { plan, failure } = await client.run({ operation, fingerprint });
+    const problem = plan?.preview?.problems[0] ?? failure;
+    if (problem !== undefined) throw new CodedError(errorCodeOfStatus(problem.code), problem.text);
+  };
+  return {
+    steps: parts.length === 0 ? [] : [{ text, parts, run }],
+    preview,
+    basis: [fingerprint],
+    count: parts.length,
+    name: operation.case === "revert" ? changed[0]?.ref?.id : operation.value?.cluster,
+    follow: [
+      ...preview?.actions.flatMap(({ ref }) => ref ?? []) ?? [],
+      ...changed.flatMap(({ ref, outcome }) => ref && outcome !== "deleted" ? ref : []),
+    ],
+  };
+}
+
+/** Plans the revert of a change from the history. */
+export async function revertPlan(api: Api, change: bigint): Promise<Plan> {
+  const plan = await operationPlan(api, `Revert change ${change}`, {
+    case: "revert",
+    value: { change },
+  });
+  if (plan.steps.length > 0) return { ...plan, command: ctl("revert", String(change)) };
+  return {
+    steps: [],
+    problems: plan.problems ?? ["The resource already has its previous content."],
+  };
+}
