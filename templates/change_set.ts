@@ -9,6 +9,7 @@ import { Cluster } from "../resources/cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../resources/cluster/cluster_template_record.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { isControlPlane } from "../resources/cluster/machine_set_rules.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../resources/labels.ts";
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
@@ -149,7 +150,19 @@ class Comparison {
     this.waitsFor.set(keyOf(metadata), metadata);
   }
 
-  /** Deletes the sets and nodes that the template does not have, or has in another set. */
+  /** A worker changes its set in place, unless either set is being deleted already. */
+  #moves(node: Metadata, listedIn: string | undefined): boolean {
+    const sets = [node.labels[LABEL_MACHINE_SET], listedIn];
+    const isWorker = [node, this.#wanted.get(keyOf(node))?.metadata].every((each) =>
+      each && !isControlPlane(each)
+    );
+    return isWorker && sets[0] !== sets[1] && isRunning(node) && sets.every((id = "") => {
+      const stored = this.#existing.get(keyOf({ type: MachineSet.type, id }));
+      return stored === undefined || isRunning(stored.metadata);
+    });
+  }
+
+  /** Deletes the sets and nodes that the template does not have, and the nodes that cannot move. */
   removeMembers(): void {
     for (const { metadata } of ofType(this.#existing, MachineSet)) {
       if (!this.#isOwn(metadata)) continue;
@@ -166,6 +179,7 @@ class Comparison {
       const hasClass = wantedSet && fromBinary(MachineSet.schema, wantedSet).machineAllocation;
       const stays = listedIn === undefined ? Boolean(hasClass) : listedIn === set;
       const leavingSet = this.#leaving.get(set);
+      if (this.#moves(metadata, listedIn)) continue;
       const isKept = listedIn === set && isRemovalCancelable(metadata);
       if ((stays && isRunning(metadata) || isKept) && leavingSet === undefined) continue;
       this.#leaving.set(metadata.id, metadata);

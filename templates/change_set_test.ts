@@ -170,13 +170,29 @@ Deno.test("renumbered patches change together and stay disabled; manifests move 
   ok(LABEL_DISABLED in stored(state, ConfigPatch, "201-cluster-c-a").metadata.labels);
 });
 
-Deno.test("renaming a set announces the wipes, and finishes after the old set is gone", async () => {
+Deno.test("renaming a set moves its workers before the old set and its patches go", async () => {
   const before = `${BASE}patches: [{idOverride: p, ${PATCH}}]\n`;
   const after = `${BASE}name: big\n`;
   const state = await synced(before);
-  const plan = await state.sync(after, 1);
-  deepStrictEqual(lines(plan), ["create MachineSet c-big", "delete MachineSet c-workers"]);
-  deepStrictEqual(plan.wipes, [{ machine: machine(2), set: "c-workers", movesTo: "c-big" }]);
+  const plan = await state.sync(after, 2);
+  deepStrictEqual(lines(plan), [
+    "create MachineSet c-big",
+    "update MachineSetNode m2",
+    "delete MachineSet c-workers",
+  ]);
+  deepStrictEqual([plan.wipes, plan.waitsFor.map(({ id }) => id)], [[], ["c-workers"]]);
+  for (const ref of plan.waitsFor) state.resources.delete(keyOf(ref));
+  deepStrictEqual(lines(await state.sync(after)), [
+    "delete ConfigPatch p",
+    "delete ClusterTemplateRecord c",
+  ]);
+});
+
+Deno.test("a worker of a set that is being deleted joins its new set after its wipe", async () => {
+  const before = `${BASE}patches: [{idOverride: p, ${PATCH}}]\n`;
+  const after = `${BASE}name: big\n`;
+  const state = await synced(before);
+  await state.sync(after, 1);
   edit(state, MachineSet, "c-workers", { phase: "tearingDown" });
   const waiting = await state.plan(after);
   deepStrictEqual([lines(waiting), waiting.wipes, waiting.isInSync], [[], [], false]);

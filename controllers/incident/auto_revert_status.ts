@@ -26,7 +26,7 @@ import { AutoRevertStatus, HealthGateFailure } from "../../resources/config/heal
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { isAs, revertOf } from "../../resources/system/revert.ts";
+import { isAs, revertOf } from "../changes/revert.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../changes/port.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";

@@ -42,6 +42,7 @@ import { checkBootstrapSpec } from "../backup/backup_rules.ts";
 import { checkVariableSources } from "../config/assignment_rules.ts";
 import { checkImageSettings } from "../talos/upgrade_rules.ts";
 import { checkSettings } from "./settings.ts";
+import { checkMove, isMove } from "./node_move_rules.ts";
 import { checkCancellation } from "./node_removal_rules.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
@@ -214,13 +215,13 @@ const checkLockedRemoval: NodeRule = ({ metadata }, refuse) => {
 };
 
 const checkSetOfNode: NodeRule = (change, refuse, context) => {
-  if (change.verb !== "create") return;
-  const { metadata } = change;
+  const { verb, metadata, stored } = change;
+  if (verb !== "create" && !isMove(stored?.metadata, metadata)) return;
   const name = metadata.labels[LABEL_MACHINE_SET] ?? "";
   const set = context.find(MachineSet, name);
   const field = `metadata.labels["${LABEL_MACHINE_SET}"]`;
   if (set === undefined) return refuse(field, "must name a machine set that exists", name);
-  if (set.metadata.phase === "tearingDown") {
+  if (context.isLeaving(MachineSet, name)) {
     refuse(field, "must not name a machine set that is being removed", name);
   }
   if (set.metadata.labels[LABEL_CLUSTER] !== metadata.labels[LABEL_CLUSTER]) {
@@ -279,13 +280,14 @@ export const machineSetNodeRules = defineRules({
     requireMachineId(),
     onWrite(checkNodeLabels),
     onWrite(
-      fixedLabels(LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE),
+      fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE),
     ),
     onWrite(checkNodeLock),
     onRemoval(checkLockedRemoval),
   ],
   meaning: [
     checkSetOfNode,
+    onWrite(checkMove),
     onWrite(checkSuccessor),
     onWrite(checkCancellation),
     onRemoval(checkLocks),

@@ -8,6 +8,7 @@ import { writableFor } from "../access.ts";
 import {
   ANNOTATION_ADDRESS_POOL,
   ANNOTATION_HOSTNAME_PATTERN,
+  LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../labels.ts";
 import { OF_MACHINE } from "../permissions.ts";
@@ -77,5 +78,9 @@ export function currentAssignment(
   member: Metadata,
   assignment: Resource<typeof MachineAssignment> | undefined,
 ): Resource<typeof MachineAssignment>["spec"] | undefined {
-  return assignment?.spec.membership === membershipOf(member) ? assignment.spec : undefined;
+  const { cluster, membership = "" } = assignment?.spec ?? {};
+  // A move to another set continues the stay.
+  const isMoved = cluster === member.labels[LABEL_CLUSTER] && member.created !== undefined &&
+    membership.endsWith(`@${member.created.seconds}`);
+  return isMoved || membership === membershipOf(member) ? assignment?.spec : undefined;
 }

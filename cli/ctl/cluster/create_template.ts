@@ -31,7 +31,7 @@ import { patchItemOf } from "../settings/scope.ts";
 import { type VipOptions, vipPatchOf } from "../settings/vip.ts";
 import { readCount, readList, readSeconds, readSelector } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
-import { claimNamed, listFree, pickFree } from "../../../resources/machine/free_machines.ts";
+import { claimNamed, listFree, pickFree } from "../../../templates/free_machines.ts";
 import { chooseVersions, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
 

@@ -8,7 +8,7 @@ import { type Content, newMetadata } from "../../../cosi/typed.ts";
 import { LABEL_READY_TO_USE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import type { Inventory } from "../../../resources/machine/free_machines.ts";
+import type { Inventory } from "../../../templates/free_machines.ts";
 
 /** A resource with this content. */
 export function resourceOf<T extends ResourceType>(

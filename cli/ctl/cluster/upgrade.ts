@@ -27,7 +27,7 @@ import { confirm, showBeforeQuestion } from "../confirm.ts";
 import { asksAlways, isDisruptive } from "../plan/ask.ts";
 import { applyChanges, hasChanges, planOperation, refusalOf } from "../plan/change_set.ts";
 import { usageError } from "../../usage.ts";
-import type { RiskOptions } from "../plan/risks.ts";
+import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
@@ -62,6 +62,7 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
     const text = renderPlan(await firstFrame(frames(state, id)), id, wanted) + renderNotes(plan);
     if (asks) showBeforeQuestion(text.trimEnd(), options);
     else writeOutput(text);
+    if (options.dryRun && !abort) checkDryRun(plan, options);
     if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
     if (asks) confirm({ question: `${abort ? "Roll back" : "Upgrade"} cluster ${id}?` }, options);
     if (hasChanges(plan)) {

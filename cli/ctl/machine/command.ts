@@ -5,7 +5,9 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import {
+  acceptRiskOption,
   commandGroup,
+  dryRunOption,
   labelsArgument,
   selectorOption,
   serverCommand,
@@ -131,8 +133,22 @@ function lockCommand(name: "lock" | "unlock", description: string): CommandUnkno
   );
 }
 
+function moveCommand(): CommandUnknownOpts {
+  return serverCommand(
+    "move",
+    "move workers to another machine set of their cluster, without a wipe",
+  )
+    .argument("<machine...>", "machine UUIDs or hostnames")
+    .requiredOption("--to <set>", "the machine set; it is created if it does not exist")
+    .addOption(dryRunOption()).addOption(acceptRiskOption()).addOption(yesOption())
+    .action(async (machines, options) =>
+      (await import("../cluster/scale.ts")).runMachineMove(machines, options)
+    );
+}
+
 function membershipCommands(): CommandUnknownOpts[] {
   return [
+    moveCommand(),
     operation(
       "replace",
       "replace a machine, also a dead one: add another to the cluster, then remove this one",
@@ -145,7 +161,7 @@ function membershipCommands(): CommandUnknownOpts[] {
       )
       .option(
         "--release",
-        "force-remove the machine if it is still disconnected when it is to leave (default: ask)",
+        "force-remove the machine if it is disconnected when it is to leave (default: ask)",
       )
       .option("--no-release", "wait until a disconnected machine is back, and wipe it then")
       .addOption(new Option("--cancel", "cancel a pending replacement").conflicts("with"))

@@ -21,6 +21,7 @@ import type { ConnectOptions } from "../connect.ts";
 import { confirmWrite } from "../plan/ask.ts";
 import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
+import { createReleaseRule, RELEASES_LATER } from "./release_rule.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import { withMachine } from "./operations.ts";
@@ -83,22 +84,25 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
     const { leftByRelease } = await operations.replace({ machine, successor, dryRun: true });
-    const releases = leftByRelease.length > 0 && options.wait &&
-      (options.release ?? willAsk(options));
+    const isAway = leftByRelease.length > 0;
+    const releases = options.wait && (options.release ?? (isAway && willAsk(options)));
     const name = (await readHostNames(state)).withUuid(machine);
     confirm(askToReplace(name, leftByRelease, releases), options);
     await operations.replace({ machine, successor });
     console.log(
       `machine ${word} is being replaced by ${options.with ?? "a machine from its machine class"}`,
     );
-    if (leftByRelease.length > 0 && !releases) {
+    if (isAway && !releases) {
       const command = sh`batuta ctl machine release ${word}`;
       console.log(`it is not connected: its removal waits until it is back, or for "${command}"`);
     }
-    const release = async (): Promise<void> => {
-      if ((await findResource(state, Machine, machine))?.spec.connected) {
-        return console.log(`machine ${word} is connected again, so it is not released`);
-      }
+    if (releases && !isAway) console.log(`it is connected; ${RELEASES_LATER}`);
+    const isDue = createReleaseRule(isAway);
+    const release = async (present: Node): Promise<void> => {
+      const isConnected =
+        (await findResource(acrossRestarts(state, untilMs), Machine, machine))?.spec.connected ===
+          true;
+      if (!isDue(present.metadata, isConnected, Date.now())) return;
       await operations.release({ machine });
       console.log(`machine ${word} is released`);
     };
@@ -114,9 +118,10 @@ function askToReplace(
   leftByRelease: readonly string[],
   releases: boolean,
 ): Confirmation {
-  if (!releases) {
+  if (!releases || leftByRelease.length === 0) {
     const when = leftByRelease.length > 0 ? " once it is connected again" : "";
     const effects = [`Installs the replacement, then drains and wipes the machine${when}.`];
+    if (releases) effects.push(`With --release, ${RELEASES_LATER}.`);
     return { effects, question: `Replace machine ${name}?` };
   }
   return {
@@ -174,7 +179,7 @@ async function untilLeft(
   node: Node,
   word: string,
   untilMs: number,
-  onRemoval?: () => Promise<void>,
+  onFrame?: (present: Node) => Promise<void>,
 ): Promise<void> {
   const { id, labels, created } = node.metadata;
   const printed = new Set<string>();
@@ -198,10 +203,7 @@ async function untilLeft(
         `Machine "${word}" stays in its cluster: its removal or replacement was canceled`,
       );
     }
-    if (present.metadata.phase !== "running") {
-      await onRemoval?.();
-      onRemoval = undefined;
-    }
+    await onFrame?.(present);
     for (const { spec } of view(ControllerWait).values()) {
       if (isInformative(spec) && !printed.has(spec.reason)) {
         console.log(`  ${oneLine(names.inText(spec.reason))}`);

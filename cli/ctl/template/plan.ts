@@ -91,7 +91,8 @@ function notesOf({ cluster, wipes, kept, waitsFor }: ChangeSet): Action[] {
   ];
   return [
     ...[...moves].map(([route, moved]) => ({
-      text: `Moving machines ${route} wipes them, also if the set is only renamed.`,
+      text:
+        `Moving machines ${route} wipes them, because only a running worker keeps its data in another set.`,
       weight: Weight.DATA_LOSS,
       machines: moved.slice(0, 100).map(({ machine }) => machine),
       count: moved.length,

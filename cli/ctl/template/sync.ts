@@ -154,7 +154,7 @@ async function syncOnce(
 }
 
 /**
- * Makes the clusters match their templates. A machine that moves to another set must leave its old
+ * Makes the clusters match their templates. A machine that changes its role must leave its old
  * set first, so the sync may wait and then write a second change set.
  */
 export async function syncTemplates(

@@ -24,7 +24,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import { claimNamed, type Inventory, pickFree } from "../../../resources/machine/free_machines.ts";
+import { claimNamed, type Inventory, pickFree } from "../../../templates/free_machines.ts";
 import { changeMessageOf } from "../../../templates/change_messages.ts";
 import { autoscaling, resizing } from "./resize.ts";
 import { type ClusterFacts, membersOf, refusalOfSet, type SetResource } from "./scale_facts.ts";

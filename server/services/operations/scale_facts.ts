@@ -14,7 +14,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import type { Inventory } from "../../../resources/machine/free_machines.ts";
+import type { Inventory } from "../../../templates/free_machines.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";

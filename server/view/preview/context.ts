@@ -31,6 +31,7 @@ import type { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isMove } from "../../../resources/cluster/node_move_rules.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
@@ -126,15 +127,24 @@ export function clustersOf(context: PreviewContext, ...types: ResourceType[]): M
   return clusters;
 }
 
-/** Lists the machines that are members of a cluster both before and after the changes. */
+/** Lists the machines that are members of a cluster both before and after the changes, in their new sets. */
 export function stayingIn({ before, after }: PreviewContext, cluster: string): Member[] {
   const stays = (type: ResourceType, id = ""): boolean =>
     after.peek(refOf(type, id))?.metadata.phase === "running";
   if (!stays(Cluster, cluster)) return [];
   return listResources(before, ClusterMachine, { [LABEL_CLUSTER]: cluster })
+    .map((member) => {
+      const isMoved = isMove(member.metadata, after.peek(member.metadata)?.metadata);
+      return isMoved && peekResource(after, ClusterMachine, member.metadata.id) || member;
+    })
     .filter(({ metadata: { id, labels } }) =>
       stays(MachineSetNode, id) && stays(MachineSet, labels[LABEL_MACHINE_SET])
     );
+}
+
+/** A member as one state has it; its machine set differs if it moves. */
+export function memberIn(state: StateView, member: Member): Member {
+  return peekResource(state, ClusterMachine, member.metadata.id) ?? member;
 }
 
 /** Writes a resource to the overlay as a controller would. */

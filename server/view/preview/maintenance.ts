@@ -31,6 +31,7 @@ import {
   counted,
   type Effect,
   type Member,
+  memberIn,
   type PreviewContext,
   readerOf,
   stayingIn,
@@ -82,7 +83,7 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
     const { id } = member.metadata;
     const [desiredBefore, desiredAfter] = await Promise.all(
       [before, after].map(async (state) =>
-        settingsKey(await IMAGE_SETTINGS.read(member, readerOf(state)))
+        settingsKey(await IMAGE_SETTINGS.read(memberIn(state, member), readerOf(state)))
       ),
     );
     // In a rollback, machines that were not upgraded yet stay unchanged.

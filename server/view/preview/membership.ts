@@ -63,6 +63,7 @@ import {
 import { faultTolerance } from "../../../controllers/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictMoves } from "./moves.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
@@ -82,7 +83,9 @@ export async function predictMembershipEffects(
 ): Promise<Effect[]> {
   const { before, after, nowMs } = context;
   const relabelled = await relabel(context);
-  const predicted = [...relabelled.predicted, ...predictForcedRemovals(context)];
+  const moves = predictMoves(context);
+  const moved = new Set(moves.flatMap(({ machines = [] }) => machines));
+  const predicted = [...moves, ...relabelled.predicted, ...predictForcedRemovals(context)];
   for (const set of changedSets(context, relabelled.sets)) {
     await context.pause();
     const ref = refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? "");
@@ -90,7 +93,7 @@ export async function predictMembershipEffects(
     const resizing = isGone ? [] : await resize(context, set);
     const members = membersOf(before, set, nowMs);
     const [were, are] = [stayingOf(members), stayingOf(isGone ? [] : membersOf(after, set, nowMs))];
-    const [coming, going] = [are.difference(were), were.difference(are)];
+    const [coming, going] = [are.difference(were.union(moved)), were.difference(are.union(moved))];
     const kept = members.filter(({ id, node }) =>
       coming.has(id) && isRemovalCancelable(node.metadata)
     ).map(({ id }) => id);

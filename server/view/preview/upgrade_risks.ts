@@ -34,7 +34,14 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
-import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
+import {
+  clustersOf,
+  type Member,
+  memberIn,
+  type PreviewContext,
+  readerOf,
+  stayingIn,
+} from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
 
 const CAUSES = [Cluster, MachineSet, MachineSetNode, ExtensionsConfiguration, KernelArgs];
@@ -68,7 +75,7 @@ async function predictImageRisks(
   isNewTalos: boolean,
 ): Promise<Risk[]> {
   const { id } = member.metadata;
-  const earlier = await IMAGE_SETTINGS.read(member, readerOf(before));
+  const earlier = await IMAGE_SETTINGS.read(memberIn(before, member), readerOf(before));
   const requested = await IMAGE_SETTINGS.read(member, readerOf(after));
   if (!isNewTalos && settingsKey(earlier) === settingsKey(requested)) return [];
   const facts = await readInputs(IMAGE_RISK_INPUTS, member, readerOf(after));

@@ -2,14 +2,14 @@
 
 /** Picks free machines for a new cluster, or for a machine set that grows. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { labelsMatch } from "../../cosi/state/label_query.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
-import { talosOf } from "../talos/compatibility.ts";
-import type { OfferedTalosVersion } from "../talos/talos_version.ts";
-import { whyCannotInstall } from "./can_install.ts";
-import type { MachineStatus } from "./machine_status.ts";
+import { CodedError } from "../base/errors.ts";
+import type { Resource } from "../cosi/resource.ts";
+import { labelsMatch } from "../cosi/state/label_query.ts";
+import { parseSelector } from "../cosi/state/label_selector.ts";
+import { talosOf } from "../resources/talos/compatibility.ts";
+import type { OfferedTalosVersion } from "../resources/talos/talos_version.ts";
+import { whyCannotInstall } from "../resources/machine/can_install.ts";
+import type { MachineStatus } from "../resources/machine/machine_status.ts";
 
 type Status = Resource<typeof MachineStatus>;
 type Offer = Resource<typeof OfferedTalosVersion>;

@@ -3,7 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual } from "node:assert/strict";
 import { PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
-import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { annotationsBefore } from "./revert.ts";
 
 type Pairs = Record<string, string>;

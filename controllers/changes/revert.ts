@@ -11,7 +11,7 @@ import {
   ANNOTATION_CLUSTER_LOCK_GUARD,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_CLUSTER_LOCKED_BY_APPLY,
-} from "../labels.ts";
+} from "../../resources/labels.ts";
 
 const LOCK_KEYS = [
   ANNOTATION_CLUSTER_LOCKED,

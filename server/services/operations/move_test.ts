@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACES,
+  LABEL_MACHINE_REQUEST_SET,
+} from "../../../resources/labels.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { CLUSTER, CONTROL_PLANE, MACHINE, SET, WORKER } from "../../api/testing_rules.ts";
+import { put } from "../../changes/testing.ts";
+import { startOperations } from "./testing_run.ts";
+
+type Site = Awaited<ReturnType<typeof startOperations>>;
+
+const SPEC = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
+const node = (set: string, annotations = {}) =>
+  put(MachineSetNode, MACHINE, { spec: {}, labels: { ...WORKER, [SET]: set }, annotations });
+const holdSlot = ({ state }: Site) =>
+  putResource(state, MachineSetSlots, { id: "a-old", spec: { slots: [{ machine: MACHINE }] } });
+
+async function start(): Promise<Site> {
+  const site = await startOperations();
+  const refusal = await site.apply(
+    put(MachineClass, "any", { spec: { matchLabels: ["a"] } }),
+    ...["a", "b"].map((id) => put(Cluster, id, { spec: SPEC })),
+    ...["a-old", "a-new"].map((id) => put(MachineSet, id, { spec: {}, labels: WORKER })),
+    put(MachineSet, "a-pool", { spec: { machineAllocation: { name: "any" } }, labels: WORKER }),
+    put(MachineSet, "a-control-planes", { spec: {}, labels: CONTROL_PLANE }),
+    put(MachineSet, "b-workers", { spec: {}, labels: { ...WORKER, [CLUSTER]: "b" } }),
+    node("a-old"),
+  );
+  strictEqual(refusal, "");
+  return site;
+}
+
+Deno.test("a move keeps the MachineSetNode, and its plan has no wipe and no installation", async () => {
+  await using site = await start();
+  const value = { cluster: "a", set: "gpu", move: [MACHINE.toUpperCase()], createSet: true };
+  const { plan } = await site.run({ operation: { case: "scale", value } });
+  deepStrictEqual(plan?.resources.map(({ outcome }) => outcome), ["created", "updated"]);
+  deepStrictEqual(plan.preview?.actions.map(({ text }) => text), [
+    "Moves 1 machine to the new machine set a-gpu, without a wipe.",
+  ]);
+  strictEqual(peekResource(site.state, MachineSetNode, MACHINE)?.metadata.labels[SET], "a-gpu");
+});
+
+Deno.test("a worker moves only to a worker set of its cluster that has no class", async () => {
+  await using site = await start();
+  match(await site.apply(node("a-none")), /a machine set that exists/);
+  match(await site.apply(node("a-pool")), /come from class any/);
+  match(await site.apply(node("a-control-planes")), /same role label/);
+  match(await site.apply(node("b-workers")), /same cluster/);
+});
+
+const OBSTACLES: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
+  "it is locked": (site) => site.apply(node("a-old", { [ANNOTATION_MACHINE_LOCKED]: "" })),
+  'cluster "a" is locked': (site) =>
+    site.apply(put(Cluster, "a", { spec: SPEC, annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } })),
+  "it is part of a replacement": (site) =>
+    site.apply(node("a-old", { [ANNOTATION_REPLACES]: "x" })),
+  "it is being removed": ({ state }) => state.teardown(refOf(MachineSet, "a-old")),
+  "a provider has made it": ({ state }) =>
+    putResource(state, MachineStatus, {
+      id: MACHINE,
+      spec: {},
+      labels: { [LABEL_MACHINE_REQUEST_SET]: "a-old" },
+    }),
+  "a rollout is changing it": holdSlot,
+};
+
+for (const [text, arrange] of Object.entries(OBSTACLES)) {
+  Deno.test(`a worker does not move while ${text}`, async () => {
+    await using site = await start();
+    await arrange(site);
+    match(await site.apply(node("a-new")), new RegExp(`cannot move to another set: ${text}`));
+  });
+}
+
+Deno.test("a worker that has failed its health gate may move, although it holds a slot", async () => {
+  await using site = await start();
+  await holdSlot(site);
+  await putResource(site.state, HealthGateFailure, { id: MACHINE, spec: {} });
+  strictEqual(await site.apply(node("a-new")), "");
+});
