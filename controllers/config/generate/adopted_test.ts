@@ -239,3 +239,18 @@ Deno.test("moving the etcd key to its document passes the risk check", () => {
     /^refused: .*from aescbc key1, identity to secretbox key1/,
   );
 });
+
+Deno.test("a cluster of contract 1.14 is adopted without its install section", () => {
+  const config = configOf("controlplane", 14, [
+    document("UnattendedInstallConfig", GONE),
+    { machine: { install: { disk: "/dev/sda", wipe: false } } },
+  ]);
+  strictEqual(generateFirst(adopt(config)).includes("install:"), false);
+});
+
+Deno.test("an empty section of an adopted configuration stays", () => {
+  adopt(
+    configOf("controlplane", 14),
+    configOf("worker", 14, [{ cluster: { controllerManager: {} } }]),
+  );
+});

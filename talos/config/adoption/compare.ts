@@ -29,8 +29,11 @@ export function comparable(
   generated: ConfigModel,
   running: ConfigModel,
 ): [generated: ConfigModel, running: ConfigModel] {
+  // From contract 1.14 on, the server generates no such section.
+  const isDropped = mainValue(generated, "machine", "install") === undefined &&
+    mainValue(running, "machine", "install", "extraKernelArgs") === undefined;
   const ignored = [
-    ...(mainValue(running, "machine", "install") === undefined
+    ...(isDropped || mainValue(running, "machine", "install") === undefined
       ? [["machine", "install"]]
       : INSTALLATION.map((field) => ["machine", "install", field])),
     // Workers have the name only since contract 1.8.

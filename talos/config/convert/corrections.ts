@@ -38,8 +38,9 @@ function convertNodeMask(draft: Draft): void {
   const [id, flags] = draft.has(manager)
     ? [manager, "extraArgs"]
     : [MAIN_KIND, "cluster.controllerManager.extraArgs"];
-  const size = take(draft, `${flags}.${NODE_MASK_FLAG}`, id);
+  const size = read(draft, `${flags}.${NODE_MASK_FLAG}`, id);
   if (size === undefined) return;
+  take(draft, `${flags}.${NODE_MASK_FLAG}`, id);
   const network = draft.get("KubeNetworkConfig")?.value ?? read(draft, "cluster.network");
   const family = pickTexts(network, "podSubnets")[0]?.includes(":") ? 6 : 4;
   if (draft.has("KubeNetworkConfig") && /^\d+$/.test(String(size))) {
