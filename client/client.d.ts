@@ -126,6 +126,18 @@ export interface Client {
   ): Promise<Schemas["batuta.view.v1.Explanation"]>;
   /** Requests an etcd backup. */
   backup(cluster: string, options?: Pick<WriteOptions, "dryRun" | "signal">): Promise<Result>;
+  /** Adds, removes or moves machines of a cluster, and returns the plan. */
+  scale(
+    cluster: string,
+    request: Input<Schemas["batuta.ScaleOperation"]>,
+    options?: WriteOptions,
+  ): Promise<Schemas["batuta.ChangePlan"]>;
+  /** Starts, retries or aborts an upgrade, and returns the plan. */
+  upgrade(
+    cluster: string,
+    request: Input<Schemas["batuta.UpgradeOperation"]>,
+    options?: WriteOptions,
+  ): Promise<Schemas["batuta.ChangePlan"]>;
   /** Undoes a change, given by its number in the history. */
   revert(change: string | number, options?: WriteOptions): Promise<Result>;
   /** Calls any gRPC method that has one reply. */

@@ -115,6 +115,10 @@ export function createClient(options) {
     explain: (type, id, options) =>
       ask("GET", `/explain/${segment(type)}/${segment(id)}`, undefined, options),
     backup: (cluster, options) => ask("POST", ofCluster(cluster, "backup"), undefined, options),
+    scale: (cluster, request, options) =>
+      ask("POST", ofCluster(cluster, "scale"), request, options),
+    upgrade: (cluster, request, options) =>
+      ask("POST", ofCluster(cluster, "upgrade"), request, options),
     revert: (change, options) =>
       ask("POST", `/history/${segment(String(change))}/revert`, undefined, options),
     call: (method, request, options) => ask("POST", `/rpc/${method}`, request, options),

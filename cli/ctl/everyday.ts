@@ -14,6 +14,7 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["Cilium instead of Flannel", "cluster set CLUSTER --cni cilium.yaml"],
   ["machine configuration", "machine config MACHINE"],
   ["add a worker", "cluster scale CLUSTER --add MACHINE"],
+  ["move a worker to another set", "machine move MACHINE --to SET"],
   ["replace a dead machine", "machine replace MACHINE --with SPARE"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
   ["why a node is not ready", "explain MACHINE"],

@@ -38,7 +38,7 @@ import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { createClient } from "../../rpc/client.ts";
-import { BATUTA_IN_SHELL } from "../support/program.ts";
+import { answer } from "../support/answer.ts";
 
 /** Starts a cluster and waits until it is ready. */
 async function startCluster(controlPlanes: number, workers: number, quirks: Partial<Quirks> = {}) {
@@ -257,25 +257,6 @@ fullTest(
     strictEqual(nodesOf(cluster).includes(worker.uuid), false);
   },
 );
-
-/** Runs `ctl` on a terminal, and answers its question. Returns all that the user sees. */
-async function answer(apiPort: number, args: string, typed: string): Promise<string> {
-  const line = `${BATUTA_IN_SHELL} ctl ${args} --endpoint http://127.0.0.1:${apiPort}`;
-  const child = new Deno.Command("setsid", {
-    args: ["-w", "script", "-qec", line, "/dev/null"],
-    env: { BATUTA_TERMINAL_PROMPT: "", SHELL: "/bin/bash" },
-    stdin: "piped",
-    stdout: "piped",
-  }).spawn();
-  const input = child.stdin.getWriter();
-  let text = "";
-  for await (const part of child.stdout.pipeThrough(new TextDecoderStream())) {
-    text += part;
-    if (text.endsWith("[y/N] ")) await input.write(new TextEncoder().encode(`${typed}\n`));
-  }
-  await Promise.allSettled([input.close(), child.status]);
-  return text;
-}
 
 fullTest(
   "a revert in git keeps a drained control plane, and one answer replaces a dead one",
