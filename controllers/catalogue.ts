@@ -31,6 +31,7 @@ import type { BackupPorts } from "./backup/backup_target.ts";
 import { appliedPatchesController } from "./incident/applied_patches.ts";
 import { configRollbackController } from "./incident/config_rollback.ts";
 import { autoRevertStatusController } from "./incident/auto_revert_status.ts";
+import { machineDiagnosisController } from "./incident/machine_diagnosis.ts";
 import { healthGateFailureController } from "./incident/health_gate_failure.ts";
 import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
 import type { KubernetesAdapters } from "./kubernetes/adapters.ts";
@@ -289,6 +290,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     rebootVerificationController(adapters),
     configVerificationController(adapters),
     healthGateFailureController(adapters),
+    machineDiagnosisController(adapters),
     appliedPatchesController(adapters.installImages),
     configRollbackController(adapters),
     autoRevertStatusController(adapters),

@@ -142,6 +142,7 @@ import { MachineInstallation } from "./machine/machine_installation.ts";
 import { MaintenanceTask, MaintenanceTaskStatus } from "./machine/maintenance_task.ts";
 import { MachineLabel } from "./machine/machine_label.ts";
 import { MachineStatus } from "./machine/machine_status.ts";
+import { MachineDiagnosis } from "./machine/machine_diagnosis.ts";
 import { MachineStatusSnapshot } from "./machine/machine_status_snapshot.ts";
 import { UNWRITTEN_MACHINE } from "./machine/unwritten.ts";
 import { CloudPlatformConfig } from "./media/cloud_platform_config.ts";
@@ -295,6 +296,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineLabel,
   MachineStatus,
   MachineStatusSnapshot,
+  MachineDiagnosis,
   InstallationMediaConfig,
   TalosExtensions,
   Quirks,

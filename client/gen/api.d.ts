@@ -151,6 +151,7 @@ export interface Resources {
   "machineconfigdiffs": Schemas["MachineConfigDiffs.omni.sidero.dev"];
   "machineconfigextractionstatuses": Schemas["MachineConfigExtractionStatuses.omni.sidero.dev"];
   "machineconfiggenoptions": Schemas["MachineConfigGenOptions.omni.sidero.dev"];
+  "machinediagnoses": Schemas["MachineDiagnoses.batuta.altlinux.org"];
   "machinedisruptions": Schemas["MachineDisruptions.batuta.altlinux.org"];
   "machineextensions": Schemas["MachineExtensions.omni.sidero.dev"];
   "machineextensionsstatuses": Schemas["MachineExtensionsStatuses.omni.sidero.dev"];
@@ -519,6 +520,7 @@ export interface Schemas {
   "MachineConfigDiffs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigDiffSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineConfigExtractionStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigExtractionStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineConfigGenOptions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigGenOptionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineDiagnoses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineDiagnosisSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineDisruptionSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineExtensions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineExtensionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineExtensionsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineExtensionsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -765,6 +767,7 @@ export interface Schemas {
   "batuta.ListUsesReply": { machineApiUrl: string; apiUrl: string; uses: Schemas["batuta.AddressUse"][] };
   "batuta.ListUsesRequest": Record<string, never>;
   "batuta.MachineAssignmentSpec": { cluster: string; membership: string; variables: Record<string, string>; isProvided: boolean; reason: string; reasonCode: string };
+  "batuta.MachineDiagnosisSpec": { code: string; message: string; component: string; log: string[]; errorLine: string };
   "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean };
   "batuta.MachineEventsReply": { events: Schemas["batuta.MachineEventsReply.Event"][] };
   "batuta.MachineEventsReply.Event": { timeMs: number; kind: string; text: string; isFailure: boolean };
@@ -915,7 +918,7 @@ export interface Schemas {
   "batuta.view.v1.LogQuery": { machine: string; tail: number };
   "batuta.view.v1.MachineConfigReply": { text: string; patches: string[]; origins: number[]; error: string };
   "batuta.view.v1.MachineConfigRequest": { machine: string; changes: Schemas["batuta.view.v1.Change"][] };
-  "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"] };
+  "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"]; clusters: string[]; isOutage: boolean };
   "batuta.view.v1.PreviewReply": { problems: Schemas["batuta.view.v1.Problem"][]; effects: Schemas["batuta.view.v1.Effect"][]; actions: Schemas["batuta.view.v1.Action"][]; complete: boolean; versions: Schemas["batuta.view.v1.Version"][]; outcomes: string[]; risks: Schemas["batuta.Risk"][] };
   "batuta.view.v1.PreviewRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.view.v1.Problem": { change: number; code: number; text: string };
@@ -925,7 +928,7 @@ export interface Schemas {
   "batuta.view.v1.SearchReply": { hits: Schemas["batuta.view.v1.Hit"][]; total: number };
   "batuta.view.v1.SearchRequest": { text: string; limit: number };
   "batuta.view.v1.Step": { text: string; ref?: Schemas["batuta.view.v1.Ref"] };
-  "batuta.view.v1.SubscribeRequest": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetQuery"]; resources?: Schemas["batuta.view.v1.ResourceQuery"]; explain?: Schemas["batuta.view.v1.ExplainQuery"]; machineLog?: Schemas["batuta.view.v1.LogQuery"]; usage?: Schemas["batuta.view.v1.UsageQuery"]; progress?: string; lastChange?: boolean; bundles?: boolean; machineEvents?: string };
+  "batuta.view.v1.SubscribeRequest": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetQuery"]; resources?: Schemas["batuta.view.v1.ResourceQuery"]; explain?: Schemas["batuta.view.v1.ExplainQuery"]; machineLog?: Schemas["batuta.view.v1.LogQuery"]; usage?: Schemas["batuta.view.v1.UsageQuery"]; progress?: string; lastChange?: boolean; bundles?: boolean; machineEvents?: string; problems?: boolean };
   "batuta.view.v1.UnsubscribeRequest": { session: string; key: number };
   "batuta.view.v1.Update": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetBatch"]; resources?: Schemas["batuta.view.v1.ResourceBatch"]; explanation?: Schemas["batuta.view.v1.Explanation"]; lines?: Schemas["batuta.view.v1.LogLines"]; synced?: boolean; failure?: Schemas["batuta.view.v1.Failure"]; usage?: Schemas["batuta.usage.v1.Report"]; progress?: Schemas["batuta.ClusterProgress"]; lastChange?: string; announcements?: string };
   "batuta.view.v1.UsageQuery": { cluster?: string; machine?: string };

@@ -227,16 +227,3 @@ Deno.test("a restart of the server does not write the status of a ready worker",
   await engine.create(TalosSessionStatus, "m", { lastError: "timed out" });
   strictEqual((await status())?.spec.silentSince !== undefined, true);
 });
-
-Deno.test("planClusterMachineStatus() names the CNI that a new cluster waits for", () => {
-  const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
-  const namesCni = (name: string) =>
-    statusOf({
-      live: liveOf(EventStage.RUNNING, UNMET),
-      current: fakeResource(ClusterMachineStatus, "m", {}, { labels }),
-      applied: fakeResource(ClusterMachineConfigStatus, "m", {
-        redactedCurrentMachineConfig: `cluster: {network: {cni: {name: ${name}}}}`,
-      }),
-    }).reason?.includes("CNI");
-  deepStrictEqual(["none", "flannel"].map(namesCni), [true, false]);
-});

@@ -15,21 +15,13 @@ import type { Reason } from "../../base/reason.ts";
 import type { Metadata, Resource } from "../../cosi/resource.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_VOLUME_FAILURE,
-  ANNOTATION_WAS_READY,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { ANNOTATION_VOLUME_FAILURE } from "../../resources/labels.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { normalize } from "../../talos/config/convert/normalize.ts";
-import { parseDocuments } from "../../talos/config/documents.ts";
-import { flannelPortOf } from "../risk/config/fields.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import { isObserved } from "../talos/observed.ts";
 
@@ -43,7 +35,6 @@ export interface HealthFacts {
   /** The live status; absent while the Talos API is unreachable. */
   readonly live: LiveStatus | undefined;
   readonly session: Resource<typeof TalosSessionStatus> | undefined;
-  readonly applied: Resource<typeof ClusterMachineConfigStatus> | undefined;
   /** The stored status. */
   readonly current: Resource<typeof ClusterMachineStatus> | undefined;
   /** For how long the Talos API has been unreachable, in ms. */
@@ -80,16 +71,6 @@ const STAGE_REASONS: Readonly<Record<Stage, Reason>> = {
   [Stage.UPGRADING]: MachineReason.MachineInTransition("upgrading"),
 };
 
-const CNI_ADVICE = " (Flannel is off, so no node is ready until your own CNI runs)";
-
-/** Only the configuration of a control plane says whether Talos deploys a CNI. */
-function awaitsCni({ applied, current }: HealthFacts): boolean {
-  const { labels = {}, annotations = {} } = current?.metadata ?? {};
-  if (!(LABEL_CONTROL_PLANE_ROLE in labels) || ANNOTATION_WAS_READY in annotations) return false;
-  const documents = parseDocuments(applied?.spec.redactedCurrentMachineConfig ?? "");
-  return documents.length > 0 && flannelPortOf(normalize(documents)) === undefined;
-}
-
 /** Derives the health of a machine. */
 export function healthOf(facts: HealthFacts): MachineHealth {
   const { machine, live, session, current, silentMs } = facts;
@@ -105,9 +86,7 @@ export function healthOf(facts: HealthFacts): MachineHealth {
       reason: MachineReason.MachineNotReady(`Talos cannot open the volume ${volume}`),
     };
   }
-  const unmet = (status?.unmetConditions ?? []).map(({ name, reason }) =>
-    `${name}: ${reason}${name === "nodeReady" && awaitsCni(facts) ? CNI_ADVICE : ""}`
-  );
+  const unmet = (status?.unmetConditions ?? []).map(({ name, reason }) => `${name}: ${reason}`);
   if (health.stage !== Stage.RUNNING || status?.ready !== true) {
     const ofStage = unmet.length === 0 ? STAGE_REASONS[health.stage] : undefined;
     return { ...health, reason: ofStage ?? MachineReason.MachineNotReady(unmet.join("; ")) };

@@ -121,3 +121,9 @@ export function hasRecovered(counters: Counters, component: string, nowMs: numbe
 export function isStaticPod(component: string): boolean {
   return COMPONENTS.get(component)?.needs !== undefined;
 }
+
+/** The component that a check is about; empty if it covers several. */
+export function componentOfCheck(check: Check | undefined): string {
+  if (check === undefined || check === "services") return "";
+  return [...COMPONENTS].find(([, { checks }]) => checks.includes(check))?.[0] ?? "";
+}

@@ -8,11 +8,9 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { codeOf } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, parent, quiet } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
-import { maskValues } from "../../lang/secret_references.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -23,25 +21,20 @@ import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts
 import { MachineConfigDiff } from "../../resources/config/machine_config_diff.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../resources/labels.ts";
-import type { TalosApi } from "../../talos/api.ts";
-import { secretsOfConfig } from "../../talos/config/redact.ts";
-import type { LogCalls } from "../../talos/logs.ts";
 import type { HistoryPort } from "../changes/port.ts";
 import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../health/gate.ts";
 import { SLOT_STATE } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { BOOT, TARGET } from "../talos/target.ts";
-import { isStaticPod } from "./crash_loops.ts";
 import { advanceWatch, type Diagnosis, isInGate, planFailure, type Watch } from "./failure_plan.ts";
-import { type Excerpt, excerptOf } from "./log_excerpt.ts";
+import { type LogPorts, orNothing, readExcerpt } from "./component_log.ts";
 import { findSuspects } from "./suspects.ts";
 
 /** The external dependencies of this controller. */
-export interface FailurePorts extends HealthPorts {
-  readonly talos: HealthPorts["talos"] & LogCalls & Pick<TalosApi, "readConfiguration">;
+export interface FailurePorts extends HealthPorts, LogPorts {
+  readonly talos: HealthPorts["talos"] & LogPorts["talos"];
   readonly history: HistoryPort;
   readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
-  readonly redactLogLine: (machine: string, line: string) => string;
 }
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
@@ -110,46 +103,21 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
     },
     plan: (_machine, facts) => planFailure(facts.status, facts),
     act: async (_machine, diagnosis: Diagnosis, { facts, signal }) => ({
-      ...await orNothing(readExcerpt(ports, diagnosis, facts, signal), signal),
+      ...await readFailureLog(ports, diagnosis, facts, signal),
       ...diagnosis.isNew && facts.status && { patches: suspectsOf(ports, facts.status, facts) },
     }),
   });
 }
 
-/** A failure must be reported even if a call to the broken machine fails. */
-function orNothing<T>(call: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
-  return call.catch((error) => {
-    if (signal.aborted || codeOf(error) === undefined) throw error;
-    return undefined;
-  });
-}
-
-/** Nothing is read without the running configuration, whose secrets must be masked. */
-async function readExcerpt(
-  { talos, redactLogLine }: FailurePorts,
+function readFailureLog(
+  ports: FailurePorts,
   { component, evidence }: Diagnosis,
   { target, watch }: Facts,
   signal: AbortSignal,
-): Promise<Excerpt | undefined> {
-  if (component === "" || target === undefined || watch === undefined) return undefined;
-  const pod = { pod: component, node: watch.node };
-  const { status } = watch.sample.pods.find(({ name }) => name === component) ?? {};
-  const containerId = status?.exitedContainer;
-  // The kubelet may have removed that container since its last report.
-  const lines = isStaticPod(component)
-    ? await orNothing(talos.readLog(target, { ...pod, containerId }, { signal }), signal) ??
-      await talos.readLog(target, pod, { signal })
-    : await talos.readLog(target, { service: component }, { signal });
-  const config = lines.length > 0 ? await talos.readConfiguration(target, { signal }) : undefined;
-  if (config === undefined) return undefined;
-  const secrets = secretsOfConfig(config);
-  // Other controllers may have been failing all along.
-  const controller = watch.sample.findings.find(({ check }) => check === "controllers")?.item;
-  const own = lines.filter((line) => line.includes(`"controller": "${controller}"`));
-  return excerptOf(own.length > 0 ? own : lines, {
-    hasExited: evidence === Evidence.CRASH_LOOP,
-    mask: (line) => redactLogLine(target.machineId, maskValues(line, secrets)),
-  });
+) {
+  const hasExited = evidence === Evidence.CRASH_LOOP;
+  return target && watch &&
+    readExcerpt(ports, target, { ...watch.sample, node: watch.node, component, hasExited }, signal);
 }
 
 /** A machine keeps its slot through further changes, so its last good change is older than the slot. */

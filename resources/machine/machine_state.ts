@@ -45,6 +45,8 @@ export interface MachineStateFacts extends StageFacts {
   readonly status: Resource<typeof MachineStatus>;
   /** The controller waits on the machine's own resources. */
   readonly waits: readonly ControllerWaitSpec[];
+  /** The reason of its MachineDiagnosis. */
+  readonly diagnosis?: Reason | undefined;
   /** A machine set has requested the machine. */
   readonly isRequested: boolean;
   /** The server refuses the machine's join requests. */
@@ -64,6 +66,10 @@ export interface MachineCondition {
   readonly sinceMs: number;
   /** When a timeout changes the state. */
   readonly untilMs?: number;
+  /** The cause is the machine's diagnosis, which replaces the conditions that Talos reports. */
+  readonly isDiagnosed?: boolean;
+  /** A member that has been ready is not ready, or a member is lost, outside a planned change. */
+  readonly isDown?: boolean;
 }
 
 /** Servers with much memory take ten minutes to boot. */
@@ -166,7 +172,12 @@ function disconnected(
   }
   const isOff = status.spec.powerState === Power.OFF || member?.spec.stage === Stage.SHUTTING_DOWN;
   const cause = isOff ? MachineReason.MachinePoweredOff() : MachineReason.MachineDisconnected();
-  return { state: MachineState.OFFLINE, cause, sinceMs: linkMs };
+  return {
+    state: MachineState.OFFLINE,
+    cause,
+    sinceMs: linkMs,
+    isDown: status.spec.cluster !== "",
+  };
 }
 
 function findFault(
@@ -204,7 +215,7 @@ function withoutDialError(cause: Reason): Reason {
 
 function memberCondition(
   member: Member,
-  { upgrade, waits, nowMs }: MachineStateFacts,
+  { upgrade, waits, diagnosis, nowMs }: MachineStateFacts,
 ): Omit<MachineCondition, "stage"> {
   const { metadata: { annotations }, spec } = member;
   const sinceMs = writtenMs(member.metadata);
@@ -228,11 +239,19 @@ function memberCondition(
   }
   const { [ANNOTATION_NOT_READY_CODE]: code, [ANNOTATION_NOT_READY_REASON]: text = "" } =
     annotations;
+  const isDiagnosed = diagnosis !== undefined && code === MachineReason.MachineNotReady.code;
+  const reported = code === undefined
+    ? MachineReason.MachineNotReady(text)
+    : storedReason(code, text);
   const cause = (spec.stage === Stage.CONFIGURING ? waiting : undefined) ??
-    (code === undefined ? MachineReason.MachineNotReady(text) : storedReason(code, text));
+    (isDiagnosed ? diagnosis : reported);
   const hasRun = spec.stage === Stage.RUNNING && ANNOTATION_WAS_READY in annotations;
   const untilMs = sinceMs + (hasRun ? NOT_READY_GRACE_MS : BOOT_TIMEOUT_MS);
-  if (nowMs < untilMs) return { ...changing(withoutDialError(cause)), untilMs };
-  const overdue = MachineReason.MachineUnhealthy(cause.message);
-  return { state: MachineState.NEEDS_YOU, cause: overdue, sinceMs };
+  const needsYou = { state: MachineState.NEEDS_YOU, sinceMs, isDiagnosed, isDown: hasRun };
+  if (isDiagnosed && cause.severity === "actionRequired") return { ...needsYou, cause };
+  if (nowMs >= untilMs) {
+    return { ...needsYou, cause: MachineReason.MachineUnhealthy(cause.message) };
+  }
+  const isDown = hasRun && spec.configUpToDate;
+  return { ...changing(withoutDialError(cause)), untilMs, isDiagnosed, isDown };
 }

@@ -41,6 +41,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingToLeave WaitingForEtcdJoin`,
   blocked: `
     ChangeFailedOnCanary PatchHeld
+    KubernetesAPIDown
     BootstrapMachineNotReady BootstrapManifestsOutOfSync CARotationBlocked ClusterLocked
     ClusterPaused DrainBlockedByPDB EtcdMemberWithoutMachine EtcdQuorumAtRisk
     EtcdRestoreWaitingForMachines EvictionRefused HardwareChanged KubernetesUpgradeBlocked
@@ -71,6 +72,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
+    CNIMissing
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure

@@ -98,6 +98,14 @@ export const ClusterReason = defineReasons({
     description: "The Kubernetes API server does not answer on one or more control plane machines.",
     nextStep: "Batuta continues when the Kubernetes API is ready.",
   },
+  KubernetesAPIDown: {
+    severity: "blocked",
+    message: "the Kubernetes API is unreachable",
+    description: "No API server of a cluster that has been ready answers, and no planned change " +
+      "explains that. `ctl explain` and the web interface report this code.",
+    nextStep: "Check the control plane machines, their etcd members and their API servers.",
+    command: "batuta ctl cluster status <cluster>",
+  },
   DuplicateHostname: {
     severity: "actionRequired",
     message: (detail: string) => detail,

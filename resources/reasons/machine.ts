@@ -45,8 +45,7 @@ export const MachineReason = defineReasons({
   MachineNotReady: {
     severity: "progress",
     message: (conditions: string) => conditions || "the machine is not ready",
-    description:
-      "Talos reports conditions that are not met yet, such as a service that is starting.",
+    description: "A health check of the machine does not pass yet, as while a service starts.",
     nextStep: "Batuta continues when the machine is ready. If this lasts, read the machine's log.",
     command: "batuta ctl machine logs <machine>",
   },
@@ -55,8 +54,17 @@ export const MachineReason = defineReasons({
     message: (detail: string) => detail,
     description: "A machine has not become ready within 15 minutes, or was ready and has not " +
       "been ready for 2 minutes. `ctl explain` and the web interface report this code.",
-    nextStep: "Read the machine's log and fix the failing service, or replace the machine.",
+    nextStep:
+      "Fix the component that the message names; its log has the error. If that fails, reboot or replace the machine.",
     command: "batuta ctl machine logs <machine>",
+  },
+  CNIMissing: {
+    severity: "actionRequired",
+    message: "no CNI (network plugin) is installed, so the node is not ready",
+    description: "Flannel is turned off, the kubelet reports that it has no network plugin, and " +
+      "no DaemonSet besides kube-proxy has a pod on the node.",
+    nextStep: "Install a CNI such as Cilium from its manifests with `batuta ctl cluster set " +
+      "CLUSTER --cni FILE`, or delete the config patch that turns Flannel off.",
   },
   ChangePending: {
     severity: "progress",

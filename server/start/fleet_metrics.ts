@@ -20,6 +20,7 @@ import { clusterMetrics } from "../metrics/clusters.ts";
 import { etcdMetrics } from "../metrics/etcd.ts";
 import { createExpiryReader } from "../metrics/expiries.ts";
 import { machineMetrics } from "../metrics/machines.ts";
+import { problemMetrics } from "../metrics/problems.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
@@ -62,6 +63,7 @@ export function startFleetMetrics(context: Context, state: StateCore, talos: Tal
   const clock = systemClock;
   const expiries = expiriesOf(context, state);
   machineMetrics(registry, sharedFleet(context, state), { clock, signal });
+  problemMetrics(registry, { state, fleet: sharedFleet(context, state), clock, signal });
   clusterMetrics(registry, state, clock);
   etcdMetrics(registry, { state, talos, clock, signal });
   scrapedGauge(registry, {

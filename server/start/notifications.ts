@@ -14,6 +14,7 @@ import { NotificationTargetStatus } from "../../resources/notifications/notifica
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { createSend } from "../services/notifications/send.ts";
 import { releaseTarget } from "../services/notifications/service.ts";
+import { readOpenProblems } from "../view/explain/open_problems.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
 import { expiriesOf } from "./fleet_metrics.ts";
@@ -21,7 +22,8 @@ import { expiriesOf } from "./fleet_metrics.ts";
 /** Creates a scan of the server's state for events. */
 export function scanOf(context: Context, state: StateCore): Scan {
   const [fleet, expiries] = [sharedFleet(context, state), expiriesOf(context, state)];
-  return createScan({ state, fleet: () => fleet({}), expiries, clock: systemClock });
+  const problems = () => readOpenProblems({ state, fleet, clock: systemClock });
+  return createScan({ state, fleet: () => fleet({}), problems, expiries, clock: systemClock });
 }
 
 /** Messages link to the web interface at `url`. */

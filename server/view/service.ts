@@ -42,6 +42,8 @@ import { search } from "./search.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import { usageFeed, type UsageSource } from "./usage_feed.ts";
 import { createFilteredView } from "./filtered_view.ts";
+import { readOpenProblems } from "./explain/open_problems.ts";
+import { problemsFeed } from "./explain/problems_feed.ts";
 
 export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
@@ -114,11 +116,14 @@ export function createViewService(options: ViewOptions): Service {
   return { name, methods: [...methods.filter(({ type }) => type === "unary"), ...streams.methods] };
 }
 
-async function diagnoseFor({ authorizer, state, doctor, clock }: ViewOptions, caller: Caller) {
+async function diagnoseFor(options: ViewOptions, caller: Caller) {
+  const { authorizer, state, doctor, clock } = options;
+  const visible = createFilteredView(authorizer, state, caller);
   const { diagnose } = await import("./doctor/diagnose.ts");
   return await diagnose({
     ...doctor,
-    state: createFilteredView(authorizer, state, caller),
+    state: visible,
+    problems: (await readOpenProblems(options)).filter(({ source }) => visible.has(source)),
     readsAll: (type) => authorizer.readableScope(caller, type) === "all",
     nowMs: clock.nowMs(),
   });
@@ -168,6 +173,8 @@ function feedOf(
       return resourceFeed(options, what.value, subscription);
     case "explain":
       return explanationFeed(options, what.value, subscription);
+    case "problems":
+      return problemsFeed(options, subscription);
     case "progress":
       return progressFeed(options, what.value, subscription);
     case "lastChange":
@@ -195,7 +202,7 @@ function feedOf(
     default:
       throw new CodedError(
         "invalidArgument",
-        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, last_change, bundles, machine_events, machine_log or usage",
+        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, problems, progress, last_change, bundles, machine_events, machine_log or usage",
       );
   }
 }

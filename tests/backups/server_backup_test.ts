@@ -125,7 +125,12 @@ Deno.test("retention keeps the last good backup, and the backups of another serv
   match(metrics, /^batuta_server_backup_overdue 0$/m);
   match(metrics, new RegExp(`_last_backup_timestamp_seconds ${good.lastBackupTime?.seconds}`));
   const events = (hours: number) =>
-    serverBackupFindings({ state, rows: new Map(), nowMs: Date.now() + hours * 3_600_000 })
+    serverBackupFindings({
+      state,
+      rows: new Map(),
+      problems: [],
+      nowMs: Date.now() + hours * 3_600_000,
+    })
       .map(({ event }) => event);
   deepStrictEqual(events(0), ["ServerBackupFailed"]);
   deepStrictEqual(events(3), ["ServerBackupFailed", "ServerBackupOverdue"]);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds machines that are lost, refused, new or in need of action. @module */
+/** Finds machines that are lost, refused or new. @module */
 
 import type { Reason } from "../../../base/reason.ts";
-import { instantMs, refOf, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, type Ref, refOf, writtenMs } from "../../../cosi/resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -37,7 +37,18 @@ export interface ScanFacts {
   readonly state: StateView;
   /** All machines, by UUID. */
   readonly rows: ReadonlyMap<string, Row>;
+  /** The server's list of open problems. */
+  readonly problems: readonly Problem[];
   readonly nowMs: number;
+}
+
+/** An open problem of one resource. */
+export interface Problem {
+  readonly ref: Ref;
+  readonly cluster: string;
+  readonly reason: Reason;
+  readonly machine?: Pick<Row, "name"> | undefined;
+  readonly wait?: { readonly state: string } | undefined;
 }
 
 /** The machines of a cluster that are not ready. */
@@ -78,7 +89,7 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
   const outages = new Map<string, Outage>();
   let step = 0;
   for (const [id, row] of facts.rows) {
-    const { state, flags, cluster, cause } = row;
+    const { state, flags, cluster } = row;
     if (state === MachineState.RUNNING || state === MachineState.FREE) continue;
     const pause = longLoops.step(step++);
     if (pause !== undefined) await pause;
@@ -86,11 +97,6 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
     const loss = isAway ? findLoss(facts, id, row) : undefined;
     if (loss !== undefined) {
       findings.push({ ...subjectOf(facts, id), event: "MachineLost", ...loss });
-    }
-    const isRefused = isAway && cause?.code === MachineReason.MachineCredentialsMismatch.code;
-    if (state === MachineState.NEEDS_YOU && cause !== undefined && !isRefused) {
-      const [group, message] = [cause.code, withNames(facts, withLogLine(facts, id, cause))];
-      findings.push({ ...subjectOf(facts, id), event: "ActionRequired", group, message });
     }
     if (cluster === "" || !isAway && (flags & MachineFlag.READY) !== 0) continue;
     const outage = outages.get(cluster) ?? { planned: [], faulty: [] };
@@ -102,7 +108,7 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
 }
 
 /** A long message is cut at its end, so the error takes the place of the change's description. */
-function withLogLine({ state }: ScanFacts, id: string, { code, message }: Reason): string {
+export function withLogLine({ state }: ScanFacts, id: string, { code, message }: Reason): string {
   if (code === RolloutReason.PatchRolledBack.code) {
     const error = peekResource(state, ConfigRollback, id)?.spec.failure?.errorLine;
     return error ? `${message} (${error})` : message;

@@ -16,9 +16,9 @@ import { checkMachines, joinedMachines, refusedMachines, type ScanFacts } from "
 import {
   type Expiry,
   expiryFindings,
+  problemFindings,
   serverBackupFindings,
   sourceFindings,
-  waitFindings,
 } from "./server.ts";
 import { stagedFindings, upgradeFindings, upgradeOutcome } from "./upgrades.ts";
 
@@ -29,6 +29,7 @@ export interface ScanOptions {
   readonly state: StateView;
   /** Leases the server's machine table. */
   readonly fleet: () => Disposable & { refresh(): Promise<ScanFacts["rows"]> };
+  readonly problems: () => Promise<ScanFacts["problems"]>;
   readonly expiries: () => readonly Expiry[];
   readonly clock: Pick<Clock, "nowMs">;
 }
@@ -46,13 +47,13 @@ const FAILED_UPGRADE_CODES: ReadonlySet<string | undefined> = new Set([
 ]);
 
 /** Creates the scan. The machine table stays between scans, and updates only changed machines. */
-export function createScan({ state, fleet, expiries, clock }: ScanOptions): Scan {
+export function createScan({ state, fleet, problems, expiries, clock }: ScanOptions): Scan {
   let known = { atMs: -Infinity, expiries: [] as readonly Expiry[] };
   let last: { atMs: number; result: ReturnType<typeof scan> } | undefined;
   const scan = async () => {
     const lease = fleet();
     const rows = await lease.refresh().finally(() => lease[Symbol.dispose]());
-    const facts = { state, rows, nowMs: clock.nowMs() };
+    const facts = { state, rows, problems: await problems(), nowMs: clock.nowMs() };
     const { nowMs } = facts;
     if (Math.abs(nowMs - known.atMs) >= EXPIRY_INTERVAL_MS) {
       known = { atMs: nowMs, expiries: expiries() };
@@ -101,12 +102,9 @@ async function checkClusters(facts: ScanFacts): Promise<Finding[]> {
       ...versionFindings(facts, cluster),
     );
   }
-  // Controllers of machine sets and clusters copy the reason codes of their machines.
-  const keys = new Set(findings.map(keyOf));
-  const waits = waitFindings(facts).filter((wait) => !keys.has(keyOf(wait)));
   const failed = new Set(
     findings.flatMap(({ event, cluster }) => event === "UpgradeFailed" ? cluster : []),
   );
-  return [...findings, ...waits, ...staged]
+  return [...findings, ...problemFindings(facts), ...staged]
     .filter(({ cluster, group }) => !FAILED_UPGRADE_CODES.has(group) || !failed.has(cluster));
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds waits that require action, problems of git sources and backups, and expiring keys. @module */
+/** Finds problems that require action, those of git sources and backups, and expiring keys. @module */
 
 import { wordsOf } from "../../../base/words.ts";
-import { instantMs, refOf } from "../../../cosi/resource.ts";
-import { decoded, listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { instantMs } from "../../../cosi/resource.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
 import {
   SERVER_BACKUP_ID,
   serverBackupOverdueMs,
@@ -13,19 +13,13 @@ import {
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
-import { permissionsOf } from "../../../resources/permissions.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import {
-  ControllerWait,
-  LABEL_ITEM_ID,
-  LABEL_OPEN_WAIT,
-} from "../../../resources/system/controller_wait.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
 import type { Finding } from "../findings.ts";
 import { describeLastBackup, timeOf } from "./clusters.ts";
-import { type ScanFacts, withNames } from "./machines.ts";
+import { type ScanFacts, withLogLine, withNames } from "./machines.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 
 /** A certificate or key with an end of validity. No field contains a secret. */
@@ -39,7 +33,6 @@ export interface Expiry {
 }
 
 const TYPES = new Map(CATALOGUE.map((type) => [type.type, type]));
-const OPEN_WAITS = selectionOf({ [LABEL_OPEN_WAIT]: "" });
 /** The reason codes that have their own events. */
 const OWN_EVENTS: readonly string[] = [
   BackupReason.EtcdBackupFailed.code,
@@ -52,34 +45,26 @@ const WARNING_DAYS = { authority: 90, other: 14 };
 /** A reminder is sent when fewer days than one of these are left. */
 const REMINDER_DAYS = [30, 7, 1, 0];
 
-/** The waits of all resources except machines, whose rows already include their waits. */
-export function waitFindings(facts: ScanFacts): Finding[] {
-  const { state, rows } = facts;
-  const findings = new Map<string, Finding>();
-  for (const raw of state.snapshot(ControllerWait, OPEN_WAITS)) {
-    if (rows.has(raw.metadata.labels[LABEL_ITEM_ID] ?? "")) continue;
-    const { itemType, itemId, code, severity, reason, ...wait } = decoded(ControllerWait, raw).spec;
-    if (severity !== "actionRequired" || OWN_EVENTS.includes(code)) continue;
-    const type = TYPES.get(itemType);
-    const cluster = type && permissionsOf(type).cluster?.by === "id"
-      ? itemId
-      : type && state.peek(refOf(type, itemId))?.metadata.labels[LABEL_CLUSTER];
+/** The open problems that require action, unless they have an event of their own. */
+export function problemFindings(facts: ScanFacts): Finding[] {
+  return facts.problems.flatMap(({ ref: { type, id }, cluster, reason, machine, wait }) => {
+    const { code, severity } = reason;
+    if (severity !== "actionRequired" || OWN_EVENTS.includes(code)) return [];
+    if (type === JoinRefusal.type) return [];
     // Calls to a cluster that is down are expected to fail, and the outage has its own event.
-    const status = peekResource(state, ClusterStatus, cluster ?? "")?.spec;
-    const isExpected = wait.state === "failing" && status?.kubernetesAPIReady === false &&
+    const status = peekResource(facts.state, ClusterStatus, cluster)?.spec;
+    const isExpected = wait?.state === "failing" && status?.kubernetesAPIReady === false &&
       !status.controlplaneReady;
-    const id = `${itemType}/${itemId}`;
-    findings.set(`${code} ${id}`, {
+    const name = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
+    return {
       event: "ActionRequired",
-      cluster: cluster ?? "",
+      cluster,
       group: code,
-      id,
-      name: itemId === cluster ? itemId : `${type?.display.displayType ?? itemType} ${itemId}`,
-      message: withNames(facts, reason),
+      ...machine ? { id, name: machine.name || id } : { id: `${type}/${id}`, name },
+      message: withNames(facts, withLogLine(facts, id, reason)),
       isExpected,
-    });
-  }
-  return [...findings.values()];
+    };
+  });
 }
 
 /** Failed and overdue backups of the server itself. A running retry keeps the last error. */

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIiNwoIUGF0Y2hTZXQSCwoDaWRzGAEgAygJEg0KBXRleHRzGAIgAygJEg8KB3NlY3JldHMYAyABKAkicAoSQXBwbGllZFBhdGNoZXNTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSIQoHcGVuZGluZxgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIgCgZwYXNzZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQi6gEKEkNvbmZpZ1JvbGxiYWNrU3BlYxIuCgdmYWlsdXJlGAEgASgLMh0uYmF0dXRhLkhlYWx0aEdhdGVGYWlsdXJlU3BlYxIgCgZmYWlsZWQYAiABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIgoIcmVzdG9yZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSEwoLc2tpcF9yZWFzb24YBCABKAkSDwoHYXR0ZW1wdBgFIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAYgASgJEhMKC2lzX2NvbXBsZXRlGAcgASgIEgwKBHBvZHMYCCADKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIiNwoIUGF0Y2hTZXQSCwoDaWRzGAEgAygJEg0KBXRleHRzGAIgAygJEg8KB3NlY3JldHMYAyABKAkicAoSQXBwbGllZFBhdGNoZXNTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSIQoHcGVuZGluZxgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIgCgZwYXNzZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQi6gEKEkNvbmZpZ1JvbGxiYWNrU3BlYxIuCgdmYWlsdXJlGAEgASgLMh0uYmF0dXRhLkhlYWx0aEdhdGVGYWlsdXJlU3BlYxIgCgZmYWlsZWQYAiABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIgoIcmVzdG9yZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSEwoLc2tpcF9yZWFzb24YBCABKAkSDwoHYXR0ZW1wdBgFIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAYgASgJEhMKC2lzX2NvbXBsZXRlGAcgASgIEgwKBHBvZHMYCCADKAkiaQoUTWFjaGluZURpYWdub3Npc1NwZWMSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCWNvbXBvbmVudBgDIAEoCRILCgNsb2cYBCADKAkSEgoKZXJyb3JfbGluZRgFIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -410,4 +410,51 @@ export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
  */
 export const ConfigRollbackSpecSchema: GenMessage<ConfigRollbackSpec> = /*@__PURE__*/
   messageDesc(file_batuta_incident, 6);
+
+/**
+ * What the checks of the health gate find on a machine that is not ready.
+ *
+ * @generated from message batuta.MachineDiagnosisSpec
+ */
+export type MachineDiagnosisSpec = Message<"batuta.MachineDiagnosisSpec"> & {
+  /**
+   * A reason code.
+   *
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * @generated from field: string message = 2;
+   */
+  message: string;
+
+  /**
+   * The Talos service or static pod that fails; may be empty.
+   *
+   * @generated from field: string component = 3;
+   */
+  component: string;
+
+  /**
+   * The last lines of its log, without secrets and control characters.
+   *
+   * @generated from field: repeated string log = 4;
+   */
+  log: string[];
+
+  /**
+   * The error message in the log; may be empty.
+   *
+   * @generated from field: string error_line = 5;
+   */
+  errorLine: string;
+};
+
+/**
+ * Describes the message batuta.MachineDiagnosisSpec.
+ * Use `create(MachineDiagnosisSpecSchema)` to create a new message.
+ */
+export const MachineDiagnosisSpecSchema: GenMessage<MachineDiagnosisSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 7);
 

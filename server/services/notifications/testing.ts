@@ -40,6 +40,7 @@ import { putCredential } from "../../changes/credentials.ts";
 import { shareFleet } from "../../view/fleet/table.ts";
 import { createScan } from "../../../controllers/notifications/detect/scan.ts";
 import { titleOf } from "./text.ts";
+import { readOpenProblems } from "../../view/explain/open_problems.ts";
 
 /** The settings of a target under test. */
 export type Settings = Omit<MessageInitShape<typeof NotificationSettingsSchema>, "$typeName">;
@@ -85,6 +86,7 @@ export class TestSite implements AsyncDisposable {
         state,
         clock,
         fleet: () => fleet({}),
+        problems: () => readOpenProblems({ state: this.state, fleet, clock }),
         expiries: () => [...this.expiries],
       }),
       send: async ({ credentials }, message) => {

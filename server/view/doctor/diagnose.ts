@@ -21,6 +21,7 @@ import {
 } from "./cluster_checks.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
+import { checkProblems } from "./problem_check.ts";
 import {
   checkNotifications,
   checkRecoveryKeys,
@@ -64,6 +65,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     );
     await longLoops.pause();
   }
+  findings.unshift(...checkProblems(facts, findings));
   findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
   return create(DiagnosisSchema, { findings, skipped });
 }

@@ -30,7 +30,7 @@ async function setUp() {
     state: { kind: "memory" },
     talosVersions: [{ version: "1.12.11", kubernetes: ["1.34.1"] }],
   }));
-  const facts = { state, config, configPath: "/a b/batuta.yaml", nowMs: 0 };
+  const facts = { state, config, configPath: "/a b/batuta.yaml", nowMs: 0, problems: [] };
   const run = (more: Partial<DoctorFacts> = {}) =>
     diagnose({ ...facts, expiries: () => [], readsAll: () => true, ...more });
   const find = async (code: string, more: Partial<DoctorFacts> = {}) =>

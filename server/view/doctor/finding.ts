@@ -14,6 +14,7 @@ import {
 } from "../../../proto/gen/batuta/view_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import type { Config } from "../../config/parse_config.ts";
+import type { OpenProblem } from "../explain/open_problems.ts";
 
 export type Finding = Diagnosis_Finding;
 
@@ -29,6 +30,8 @@ export interface DoctorSource {
 export interface DoctorFacts extends DoctorSource {
   /** Has only what the caller may read. */
   readonly state: StateView;
+  /** The open problems that the caller may read. */
+  readonly problems: readonly OpenProblem[];
   /** Whether the caller may read every resource of a type. */
   readonly readsAll: (type: ResourceType) => boolean;
   readonly nowMs: number;

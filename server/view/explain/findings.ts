@@ -10,8 +10,35 @@ import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
 import { reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
-import type { FindMachine } from "../fleet/row.ts";
+import { type FindMachine, isControlPlaneChanging } from "../fleet/row.ts";
 import type { Finding } from "./explanation.ts";
+import { writtenMs } from "../../../cosi/resource.ts";
+import { peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
+import {
+  EtcdRecoveryStatus,
+  isRecovering,
+} from "../../../resources/backup/etcd_recovery_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import {
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { API_WAITS } from "../fleet/suspects.ts";
+
+/** What the finding of a wait depends on. */
+export interface FindingReader extends StateView {
+  readonly findMachine: FindMachine;
+  readonly nowMs: number;
+}
+
+/** The API answers some seconds after its control plane is ready, and after a start of the server. */
+const API_GRACE_MS = 15_000;
 
 /** The finding for a reason about the resource with this ID. */
 export function findingOf(
@@ -30,13 +57,14 @@ export function findingOf(
 }
 
 /**
- * The finding for a controller's wait. If the machine is disconnected or has been unhealthy for too
- * long, its own condition replaces the wait's reason.
+ * The finding for a controller's wait. If the machine is disconnected, has a diagnosis or has been
+ * unhealthy for too long, its own condition replaces the wait's reason.
  */
 export function findingOfWait(
-  findMachine: FindMachine,
+  reader: FindingReader,
   wait: ControllerWaitSpec,
 ): Finding {
+  const { findMachine } = reader;
   const { itemId, code, since, state } = wait;
   let finding = findingOf(findMachine, itemId, reasonOfWait(wait));
   const { machine } = finding;
@@ -46,7 +74,33 @@ export function findingOfWait(
       (code === MachineReason.MachineDisconnected.code || state === "failing");
     const isOverdue = machine.cause.code === MachineReason.MachineUnhealthy.code &&
       machine.cause.message === wait.reason;
-    if (followsFromAway || isOverdue) finding = findingOf(findMachine, itemId, machine.cause);
+    const isDiagnosed = machine.isDiagnosed && code === MachineReason.MachineNotReady.code;
+    if (followsFromAway || isOverdue || isDiagnosed) {
+      finding = findingOf(findMachine, itemId, machine.cause);
+    }
+  }
+  if (
+    wait.itemType === LoadBalancerConfig.type && API_WAITS.has(code) && isApiDown(reader, itemId)
+  ) {
+    const down = ClusterReason.KubernetesAPIDown();
+    const reason = { ...down, message: `${down.message} (${finding.reason.message})` };
+    finding = { reason, general: down.message, cluster: itemId };
   }
   return { ...finding, wait, sinceMs: since && timestampMs(since) };
+}
+
+/** Whether the Kubernetes API of a cluster that has been ready is down without a planned change. */
+function isApiDown(reader: FindingReader, cluster: string): boolean {
+  const [status, balancer] = [
+    peekResource(reader, ClusterStatus, cluster),
+    peekResource(reader, LoadBalancerStatus, cluster),
+  ];
+  if (!status || !balancer || status.spec.kubernetesAPIReady) return false;
+  if (!(ANNOTATION_WAS_READY in status.metadata.annotations)) return false;
+  if (status.spec.phase === Phase.DESTROYING) return false;
+  if (isRecovering(peekResource(reader, EtcdRecoveryStatus, cluster))) return false;
+  const selection = selectionOf({ [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" });
+  const members = reader.snapshot(ClusterMachineStatus, selection).map(({ metadata }) => metadata);
+  return !isControlPlaneChanging(members.flatMap(({ id }) => reader.findMachine(id) ?? [])) &&
+    reader.nowMs - Math.max(...[balancer.metadata, ...members].map(writtenMs)) >= API_GRACE_MS;
 }

@@ -26,6 +26,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import type { Row } from "../fleet/row.ts";
 import { patchesBehindLastChange } from "./offending_patches.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 
 /**
  * The incident of a machine. Whoever may read the Machine may read its logs, so the log is taken from
@@ -65,6 +66,18 @@ export function incidentOf(
     }),
     autoRevert: readsPatches ? (skipped + describeAutoRevert(visible, cluster, spec)).trim() : "",
   });
+}
+
+/** The log of the component that a machine's diagnosis names. */
+export function failingComponentOf(
+  visible: StateView,
+  { id, name, cluster }: Pick<Row, "id" | "name" | "cluster">,
+): Incident | undefined {
+  const spec = peekResource(visible, MachineDiagnosis, id)?.spec;
+  if (!spec?.log.length || visible.peek(refOf(Machine, id)) === undefined) return undefined;
+  const { message, component, log, errorLine: error } = spec;
+  const headline = `${message} on ${name || id}`;
+  return create(IncidentSchema, { cluster, headline, component, log, error });
 }
 
 function describeAutoRevert(

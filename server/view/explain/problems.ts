@@ -17,6 +17,7 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Explanation, Finding } from "./explanation.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 
 /** A finding and the path to it from the root of its explanation. */
 export interface Cause extends Finding {
@@ -34,6 +35,7 @@ const LASTING: ReadonlySet<string> = new Set([
   RolloutReason.OutsideMaintenanceWindow,
   MachineReason.MachineDisconnected,
   MachineReason.MachinePoweredOff,
+  ClusterReason.KubernetesAPIDown,
 ].map(({ code }) => code));
 
 /** Whether a wait needs a person, or has blocked progress for more than a moment. */
@@ -78,10 +80,9 @@ export function causesOf(explanation: Explanation): Cause[] {
 /** Groups equal causes; the most urgent problem comes first, then the most frequent. */
 export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
   // That a machine is not ready adds nothing to its incident.
-  const failed = new Set(all.flatMap(({ incident, ref }) => incident ? ref.id : []));
-  const telling = all.filter(({ reason, ref }) =>
-    reason.code !== MachineReason.MachineNotReady.code || !failed.has(ref.id)
-  );
+  const isNotReady = ({ reason }: Cause) => reason.code === MachineReason.MachineNotReady.code;
+  const failed = new Set(all.flatMap((one) => one.incident && !isNotReady(one) ? one.ref.id : []));
+  const telling = all.filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
   const groups = Map.groupBy(telling, ({ reason, general }) => `${reason.code} ${general}`);
   return [...groups.values()].flatMap((group) => {
     const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];
@@ -101,6 +102,8 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
       since: Math.floor(sinceMs / 1000),
       attempts: group.reduce((most, { wait }) => Math.max(most, wait?.attempts ?? 0), 0),
       needsPerson: reason.severity === "actionRequired",
+      isOutage: causes.some(isOutage),
+      clusters: [...new Set(causes.flatMap(({ cluster }) => cluster || []))].sort(),
       isFault: isFault(reason, nowMs - sinceMs),
       nextStep: nextStep + offerCancellation(first),
       // The kernel log would lead away from the component's log.
@@ -114,6 +117,11 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
   }).sort((a, b) => rank(b) - rank(a) || b.count - a.count);
 }
 
+function isOutage({ machine, reason: { code } }: Cause): boolean {
+  return code === ClusterReason.KubernetesAPIDown.code ||
+    machine?.isDown === true && machine.cause?.code === code;
+}
+
 function offerCancellation({ machine }: Cause): string {
   if (machine?.keptBy === undefined) return "";
   return machine.keptBy === "scale"
@@ -121,11 +129,13 @@ function offerCancellation({ machine }: Cause): string {
     : ` To cancel the removal, run \`ctl machine wipe ${machine.id} --cancel\`.`;
 }
 
-function rank({ severity }: Reason | Obstacle): number {
+/** The urgency of a severity. */
+export function rank({ severity }: Reason | Obstacle): number {
   return SEVERITIES.indexOf(parseSeverity(severity));
 }
 
-function isSummary({ reason }: Cause): boolean {
+/** Whether a cause only follows from other waits. */
+export function isSummary({ reason }: Cause): boolean {
   return findReason(reason.code)?.isSummary === true;
 }
 

@@ -4,7 +4,7 @@
 
 import { parseSeverity, type Severity } from "../../../base/reason.ts";
 import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
+import { listedNames, oneLine } from "../../../base/words.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
@@ -29,6 +29,12 @@ export function renderExplanation(
   return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n");
 }
 
+/** The open problems of the whole server, with their fixes. */
+export function renderProblems(problems: readonly Obstacle[], nowMs: number): string {
+  const blocks = problems.map((problem) => linesOf(problem, nowMs, problem.clusters));
+  return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n") || "No action required.\n";
+}
+
 /** A resource by its short type name: `MachineSet "prod-workers"`. */
 export function describeResource({ type, id }: Pick<Ref, "type" | "id">): string {
   const declared = CATALOGUE.find((each) => each.type === type);
@@ -44,7 +50,7 @@ export function age(ms: number): string {
   return `${Math.floor(seconds / 86_400)}d`;
 }
 
-function linesOf(problem: Obstacle, nowMs: number): string[] {
+function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] = []): string[] {
   const { code, severity, reason, count, since, attempts, nextStep, command, machine } = problem;
   const all = machine ? problem.machineNames : problem.refs.map(describeResource);
   const names = all.slice(0, MAX_NAMES);
@@ -66,6 +72,7 @@ function linesOf(problem: Obstacle, nowMs: number): string[] {
       advice || sh`batuta ctl revert ${String(change)} # ${id}`,
     ]),
     ["Automatic", autoRevert],
+    ["Cluster", listedNames(clusters, MAX_NAMES)],
     [machine ? "Machine" : "Resource", names.join(", ") + more],
     ["Reason", facts.filter(Boolean).join(", ")],
   ];

@@ -37,6 +37,8 @@ import type { Explanation } from "./explanation.ts";
 import { findingOf, findingOfWait } from "./findings.ts";
 import { describeOffendingPatches } from "./offending_patches.ts";
 import { age, describeResource } from "./render.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { failingComponentOf } from "./incident.ts";
 
 /** Reads the state at one time, with one caller's permissions. */
 export interface ExplainReader extends FilteredView {
@@ -245,11 +247,12 @@ export class Walk {
   }
 
   #explainWait(wait: ControllerWaitSpec, cluster?: string): Explanation {
-    const finding = findingOfWait(this.#reader.findMachine, wait);
+    const finding = findingOfWait(this.#reader, wait);
     const patches = describeOffendingPatches(this.#reader, wait);
     const { HealthGateFailed, PatchRolledBack } = RolloutReason;
     const hasIncident = wait.code === HealthGateFailed.code || wait.code === PatchRolledBack.code;
-    const machine = hasIncident ? finding.machine : undefined;
+    const { machine } = finding;
+    const isDiagnosed = machine?.isDiagnosed && wait.code === MachineReason.MachineNotReady.code;
     return {
       text: this.#describe(wait),
       because: [],
@@ -258,7 +261,11 @@ export class Walk {
         reason: { ...finding.reason, message: finding.reason.message + patches },
         general: finding.general + patches,
         cluster: finding.cluster || cluster,
-        incident: machine && this.#reader.findIncident(machine),
+        incident: machine && hasIncident
+          ? this.#reader.findIncident(machine)
+          : isDiagnosed
+          ? failingComponentOf(this.#reader, machine)
+          : undefined,
       },
     };
   }

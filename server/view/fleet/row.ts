@@ -13,7 +13,7 @@ import {
 } from "../../../cosi/resource.ts";
 import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -49,6 +49,8 @@ import { type Fields, partialDecoder } from "./partial_decoder.ts";
 import { TalosNodeStatus } from "../../../resources/talos_cache/cluster.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {
@@ -79,6 +81,7 @@ export const ROW_SOURCES: readonly ResourceType[] = [
   ClusterMachineStatus,
   MachineSetNode,
   MachineUpgrade,
+  MachineDiagnosis,
   ControllerWait,
   JoinRefusal,
   MaintenanceTask,
@@ -208,7 +211,11 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       itemType === MachineSetNode.type && (spec.cluster === "" || here(node)) ||
       itemType === ClusterMachine.type && here(state.peek(refOf(ClusterMachine, id))))
     );
-  const { state: condition, stage, cause, sinceMs, untilMs = Infinity } = conditionOf({
+  const found = member?.spec.ready === false
+    ? here(peekResource(state, MachineDiagnosis, id))?.spec
+    : undefined;
+  const { state: condition, stage, cause, sinceMs, untilMs = Infinity, ...marks } = conditionOf({
+    diagnosis: found && storedReason(found.code, found.message),
     status,
     member,
     upgrade: member && here(readUpgrade(state, id)),
@@ -227,6 +234,8 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     sinceMs,
     untilMs,
     cause,
+    isDiagnosed: marks.isDiagnosed === true,
+    isDown: marks.isDown === true,
     reason: reasonText(state, cause?.message ?? "", { id, name, cluster: spec.cluster }),
     ...isRemovalCancelable(here(node)?.metadata) &&
       { keptBy: annotations?.[ANNOTATION_SCALED_DOWN] === undefined ? "cancel" : "scale" },
@@ -263,4 +272,14 @@ export function machineFinder(state: StateView, visible: StateView, nowMs: numbe
 function nameInCluster(state: StateView, id: string, cluster: string): string | undefined {
   const spec = readStatus(state, id)?.spec;
   return spec?.cluster === cluster ? spec.network?.hostname : undefined;
+}
+
+/** Whether control planes are starting, upgrading or rebooting, and none has failed. */
+export function isControlPlaneChanging(
+  rows: Iterable<Pick<Row, "state" | "stage" | "flags">>,
+): boolean {
+  const { CHANGING, NEEDS_YOU, OFFLINE } = MachineState;
+  const controlPlanes = [...rows].filter(({ flags }) => flags & MachineFlag.CONTROL_PLANE);
+  return controlPlanes.some(({ state, stage }) => state === CHANGING && stage !== "ready") &&
+    controlPlanes.every(({ state }) => state !== NEEDS_YOU && state !== OFFLINE);
 }

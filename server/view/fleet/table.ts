@@ -14,6 +14,9 @@ import { longLoops } from "../../../cosi/state/slices.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { listen } from "../subscription.ts";
 import { findTableRow, machinesOf, type Row, ROW_SOURCES } from "./row.ts";
+import { Suspects } from "./suspects.ts";
+import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
 
 /** A subscriber of the table. */
 export interface Viewer {
@@ -27,6 +30,8 @@ export interface Viewer {
 export interface Lease extends Disposable {
   /** Brings the rows up to date. */
   refresh(): Promise<ReadonlyMap<string, Row>>;
+  /** The few rows and waits that may be problems. Its rows are those of the last refresh. */
+  readonly suspects: Pick<Suspects, "machines" | "waits">;
 }
 
 /** Acquires the shared table for a viewer. */
@@ -64,6 +69,7 @@ export function shareFleet(options: FleetOptions): Fleet {
     table.viewers.add(viewer);
     return {
       refresh: () => table.refresh(),
+      suspects: table.suspects,
       [Symbol.dispose]() {
         table.viewers.delete(viewer);
         if (table.viewers.size === 0) void dropLater();
@@ -74,6 +80,7 @@ export function shareFleet(options: FleetOptions): Fleet {
 
 class Table {
   readonly viewers = new Set<Viewer>();
+  readonly suspects = new Suspects();
   readonly #options: FleetOptions;
   readonly #rows = new Map<string, Row>();
   readonly #stop = new AbortController();
@@ -85,11 +92,15 @@ class Table {
     this.#options = options;
     this.#work = Promise.all(ROW_SOURCES.map((type) => this.#watch(type)));
     this.#touchAll();
+    this.suspects.loadWaits(options.state);
   }
 
   async #watch(type: (typeof ROW_SOURCES)[number]): Promise<void> {
     const watcher = await this.#options.state.openKindWatch(type, { signal: this.#stop.signal });
     listen(watcher, ({ resource: { metadata } }) => {
+      const isSuspect = type === JoinRefusal ||
+        type === ControllerWait && this.suspects.updateWait(this.#options.state, metadata.id);
+      if (isSuspect) this.#wake();
       for (const id of machinesOf(this.#options.state, metadata)) {
         if (type === MachineStatus || this.#options.state.peek(refOf(MachineStatus, id))) {
           this.#touch(id);
@@ -115,8 +126,12 @@ class Table {
   }
 
   #touch(id: string): void {
-    if (this.#stale.size === 0) { for (const { wake } of this.viewers) wake?.(); }
+    if (this.#stale.size === 0) this.#wake();
     this.#stale.add(id);
+  }
+
+  #wake(): void {
+    for (const { wake } of this.viewers) wake?.();
   }
 
   async #renew(): Promise<void> {
@@ -133,6 +148,7 @@ class Table {
           id,
           before?.state === row.state ? { ...row, sinceMs: before.sinceMs } : row,
         );}
+      this.suspects.updateRow(id, row);
       this.#refreshAt(row?.untilMs);
       if (looksSame(before, row)) continue;
       for (const { changed } of this.viewers) changed?.add(id);

@@ -7,7 +7,6 @@ import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
 import { writtenMs } from "../../../cosi/resource.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import {
-  MachineFlag,
   MachineState as State,
   type Obstacle,
   ObstacleSchema,
@@ -24,6 +23,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
+import { isControlPlaneChanging } from "../fleet/row.ts";
 
 function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
   return new Set(reasons.map(({ code }) => code));
@@ -48,6 +48,7 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   ...Object.values(UpgradeReason),
   ...Object.values(ConfigReason),
   MachineReason.MachineUnhealthy,
+  MachineReason.CNIMissing,
   MachineReason.MachineNotUpgraded,
   RolloutReason.HealthGateFailed,
   RolloutReason.PatchRolledBack,
@@ -77,20 +78,13 @@ export function withRebootGrace({ view, rows }: ProgressFacts, nowMs: number): R
   }));
 }
 
-/** Whether control planes are starting, upgrading or rebooting, and none has failed. */
-export function isControlPlaneChanging(rows: Rows): boolean {
-  const controlPlanes = [...rows.values()].filter(({ flags }) => flags & MachineFlag.CONTROL_PLANE);
-  return controlPlanes.some(({ state, stage }) => state === State.CHANGING && stage !== "ready") &&
-    controlPlanes.every(({ state }) => state !== State.NEEDS_YOU && state !== State.OFFLINE);
-}
-
 /** The blockers that are not part of normal progress. */
 export function findProblems(obstacles: readonly Obstacle[], rows: Rows): Obstacle[] {
   const away = new Map([...rows].filter(([, { stage }]) => stage === "disconnected"));
   const isRebooting = ({ id }: { id: string }): boolean => away.get(id)?.state === State.CHANGING;
   const lost = new Set(away.keys().filter((id) => !isRebooting({ id })));
   const isLost = ({ id }: { id: string }): boolean => rows.has(id) ? lost.has(id) : lost.size > 0;
-  const isChanging = isControlPlaneChanging(rows);
+  const isChanging = isControlPlaneChanging(rows.values());
   const problems = obstacles.filter(({ code, refs, isMissing, isFault }) => {
     if (isMissing || UNRELATED.has(code) || !isFault) return false;
     // A wait stays until its controller runs again.

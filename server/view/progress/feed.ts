@@ -30,10 +30,11 @@ import type { ExplainReader } from "../explain/walk.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { Feed, Subscription } from "../subscription.ts";
 import { listBlockers, machinesOf, type RolloutSources, viewOf } from "./blockers.ts";
-import { assignFaults, findProblems, isControlPlaneChanging, withRebootGrace } from "./faults.ts";
+import { assignFaults, findProblems, withRebootGrace } from "./faults.ts";
 import { listOperations } from "./operations.ts";
 import { statusTree } from "./tree.ts";
 import { progressOf } from "./upgrades.ts";
+import { isControlPlaneChanging } from "../fleet/row.ts";
 
 /** The dependencies of a progress feed. */
 export interface ProgressSource extends RolloutSources {
@@ -117,7 +118,7 @@ async function describeCluster(
       ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],
       ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],
     ],
-    isControlPlaneChanging: isControlPlaneChanging(facts.rows),
+    isControlPlaneChanging: isControlPlaneChanging(machines),
     activeSource: peekResource(sources.state, GitSource, source)?.spec.suspended === false
       ? source
       : "",

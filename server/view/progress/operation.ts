@@ -22,7 +22,11 @@ import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import type { Row } from "../fleet/row.ts";
 
 /** The cluster's machines, by UUID. */
-export type Rows = ReadonlyMap<string, Pick<Row, "name" | "state" | "stage" | "reason" | "flags">>;
+export type Rows = ReadonlyMap<
+  string,
+  & Pick<Row, "name" | "state" | "stage" | "reason" | "flags">
+  & Partial<Pick<Row, "cause" | "isDiagnosed">>
+>;
 
 /** The resources of one cluster, from which its progress is derived. */
 export interface ProgressFacts {

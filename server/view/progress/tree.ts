@@ -27,6 +27,7 @@ import { ClusterProbeStatus } from "../../../resources/config/config_verificatio
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import {
+  ANNOTATION_NOT_READY_REASON,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
   LABEL_TAINTED,
@@ -65,12 +66,14 @@ export function statusTree(
   const blocked = new Set(blockers.map(({ id }) => id));
   const machineBranch = ({ id }: Metadata): StatusNode => {
     const member = view(ClusterMachineStatus).get(id);
-    const { name: hostname, stage = stageOf({ member }) } = rows.get(id) ?? {};
+    const { name: hostname, stage = stageOf({ member }), cause, isDiagnosed } = rows.get(id) ?? {};
     const name = hostname ? `${hostname} (${id})` : id;
     if (member === undefined) return branch(`${name}: not in the cluster yet`, waitsOf(state, id));
     const pending = member.spec.configUpToDate ? "" : ", configuration pending";
-    const isIdle = !blocked.has(id) && stage === "ready";
-    const reasons = isIdle ? [] : [...reasonsOfMember(member), ...waitsOf(state, id)];
+    const isIdle = !blocked.has(id) && stage === "ready" && cause?.severity !== "actionRequired";
+    const reported = member.metadata.annotations[ANNOTATION_NOT_READY_REASON];
+    const reasons = isIdle ? [] : [...reasonsOfMember(member), ...waitsOf(state, id)]
+      .map((text) => isDiagnosed && text === reported ? cause?.message : text);
     return { ...branch(`${name}: ${stage}${pending}`, reasons), id, stage, isIdle };
   };
   const machines = Map.groupBy(machinesOf(view), ({ labels }) => labels[LABEL_MACHINE_SET]);

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lists the open problems of the server and of all its clusters and machines. The Fleet page,
+ * lists, the doctor, metrics and notifications all show this list.
+ *
+ * It has the findings of `explain` that are faults or outages. They are taken from the machine
+ * table's index, so the cost follows the number of problems and not the size of the fleet.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { parseSeverity } from "../../../base/reason.ts";
+import { type Metadata, refOf, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { inSlices } from "../../../cosi/state/slices.ts";
+import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { permissionsOf } from "../../../resources/permissions.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import type { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import type { Row } from "../fleet/row.ts";
+import type { Fleet, Lease } from "../fleet/table.ts";
+import { findingOf, findingOfWait } from "./findings.ts";
+import { type Cause, isFault, isSummary, rank } from "./problems.ts";
+import { describeResource } from "./render.ts";
+
+/** A problem of one resource. */
+export interface OpenProblem extends Cause {
+  /** The resource that reports it, which decides who sees it. */
+  readonly source: Metadata;
+  /** Empty if it belongs to no cluster. */
+  readonly cluster: string;
+}
+
+interface Facts {
+  readonly state: StateView;
+  readonly rows: ReadonlyMap<string, Row>;
+  readonly nowMs: number;
+}
+
+const TYPES = new Map(CATALOGUE.map((type) => [type.type, type]));
+
+/** Lists the problems once. */
+export async function readOpenProblems(
+  { state, fleet, clock }: { state: StateView; fleet: Fleet; clock: Pick<Clock, "nowMs"> },
+): Promise<OpenProblem[]> {
+  const lease = fleet({});
+  return await listOpenProblems(state, lease, clock.nowMs()).finally(lease[Symbol.dispose]);
+}
+
+/** Lists the problems, for a viewer that keeps the machine table. */
+export async function listOpenProblems(
+  state: StateView,
+  { refresh, suspects }: Pick<Lease, "refresh" | "suspects">,
+  nowMs: number,
+): Promise<OpenProblem[]> {
+  const facts = { state, rows: await refresh(), nowMs };
+  const refusals = listResources(state, JoinRefusal).map((each) => ofRefusal(facts, each));
+  const refused = new Set(refusals.map(({ ref }) => ref.id));
+  const [ofMachines, ofWaits]: [OpenProblem[], OpenProblem[]] = [[], []];
+  await inSlices([...suspects.machines], (id) => {
+    const problem = ofMachine(facts, id);
+    const isRefusal = problem?.reason.code === MachineReason.MachineCredentialsMismatch.code &&
+      refused.has(id);
+    if (problem !== undefined && !isRefusal) ofMachines.push(problem);
+    return false;
+  });
+  await inSlices([...suspects.waits.values()], (wait) => {
+    const row = facts.rows.get(wait.spec.itemId);
+    // The row of a machine that requires action or is away has chosen among its waits.
+    const isCovered = row && (row.cause?.severity === "actionRequired" ||
+      !(row.flags & MachineFlag.CONNECTED));
+    const problem = isCovered ? undefined : ofWait(facts, wait);
+    if (problem !== undefined) ofWaits.push(problem);
+    return false;
+  });
+  return [...refusals, ...withoutCopies([...ofMachines, ...ofWaits])];
+}
+
+function ofRefusal({ rows }: Facts, { metadata, spec }: Resource<typeof JoinRefusal>): OpenProblem {
+  const { id } = metadata;
+  const reason = { code: spec.code, severity: parseSeverity(spec.severity), message: spec.reason };
+  return {
+    ...findingOf(() => undefined, id, reason),
+    ref: refOf(JoinRefusal, id),
+    cluster: rows.get(id)?.cluster ?? "",
+    sinceMs: writtenMs({ ...metadata, updated: metadata.created }),
+    source: metadata,
+    path: [],
+  };
+}
+
+function ofMachine({ rows }: Facts, id: string): OpenProblem | undefined {
+  const machine = rows.get(id);
+  if (machine?.cause === undefined) return undefined;
+  const { cause, cluster, sinceMs, metadata: source, reason: general } = machine;
+  const { reason } = findingOf(finderIn(rows, cluster), id, cause);
+  const ref = refOf(MachineStatus, id);
+  return { reason, general, machine, cluster, sinceMs, source, ref, path: [] };
+}
+
+function ofWait(
+  { state, rows, nowMs }: Facts,
+  { metadata: source, spec }: Resource<typeof ControllerWait>,
+): OpenProblem | undefined {
+  const type = TYPES.get(spec.itemType);
+  // A machine that is lost has a problem of its own, and a planned reboot is none.
+  if (type === undefined || spec.code === MachineReason.MachineDisconnected.code) return undefined;
+  const ref = refOf(type, spec.itemId);
+  const cluster = permissionsOf(type).cluster?.by === "id"
+    ? ref.id
+    : state.peek(ref)?.metadata.labels[LABEL_CLUSTER] ?? rows.get(ref.id)?.cluster ?? "";
+  const finding = findingOfWait({
+    peek: (ref) => state.peek(ref),
+    snapshot: (...query) => state.snapshot(...query),
+    findMachine: finderIn(rows, cluster),
+    nowMs,
+  }, spec);
+  if (!isFault(finding.reason, nowMs - (finding.sinceMs ?? 0))) return undefined;
+  return {
+    ...finding,
+    ref,
+    cluster,
+    source,
+    path: [{ text: describeResource(ref), ref, because: [] }],
+  };
+}
+
+/** Whoever may read a cluster's problem may not know the machines of other clusters. */
+function finderIn(rows: Facts["rows"], cluster: string) {
+  return (id: string): Row | undefined => {
+    const row = rows.get(id);
+    return row?.cluster === cluster ? row : undefined;
+  };
+}
+
+/** Machine sets and clusters repeat the problems of their machines, or sum them up. */
+function withoutCopies(all: readonly OpenProblem[]): OpenProblem[] {
+  const ofMachines = new Set<string>();
+  const worst = new Map<string, number>();
+  for (const { machine, cluster, reason } of all) {
+    if (machine === undefined) continue;
+    ofMachines.add(`${cluster} ${reason.code}`);
+    worst.set(cluster, Math.max(worst.get(cluster) ?? 0, rank(reason)));
+  }
+  const own = all.filter((problem) => {
+    const { machine, cluster, reason } = problem;
+    if (machine !== undefined) return true;
+    return !ofMachines.has(`${cluster} ${reason.code}`) &&
+      !(isSummary(problem) && (worst.get(cluster) ?? -1) >= rank(reason));
+  });
+  const keyOf = ({ ref, reason, machine }: OpenProblem) =>
+    `${machine ? "" : ref.type} ${ref.id} ${reason.code}`;
+  return [...new Map(own.map((problem) => [keyOf(problem), problem])).values()];
+}
