@@ -11,6 +11,7 @@ import { type Contexts, getContext, readContexts } from "./login/contexts.ts";
 import type { OutputOptions } from "./output/formats.ts";
 import { printRows, type Row } from "./output/rows.ts";
 import { readList } from "./usage.ts";
+import type { Channel } from "../../rpc/client.ts";
 
 /** The options that select the servers of a list. */
 export interface ContextsOptions extends ConnectOptions {
@@ -56,7 +57,7 @@ function inTime<T>(work: Promise<T>): Promise<T> {
  */
 export async function printList<R extends Row>(
   options: ContextsOptions & OutputOptions,
-  read: (state: State) => Promise<R[]>,
+  read: (state: State, channel: Channel) => Promise<R[]>,
   layout: Parameters<typeof printRows<R>>[2],
 ): Promise<void> {
   const { output } = options;
@@ -64,10 +65,12 @@ export async function printList<R extends Row>(
   const names = selectContexts(options, readContexts());
   const failures: string[] = [];
   const lists = await Promise.all(names.map(async (context) => {
-    const rows = await withContextState(context, (state) => inTime(read(state))).catch((error) => {
-      failures.push(`\n  ${context}: ${oneLine(formatError(error))}`);
-      return [];
-    });
+    const rows = await withContextState(context, (...server) => inTime(read(...server))).catch(
+      (error) => {
+        failures.push(`\n  ${context}: ${oneLine(formatError(error))}`);
+        return [];
+      },
+    );
     return rows.map((row) =>
       output === "name"
         ? { ...row, [layout.key]: `${context}/${row[layout.key]}` }

@@ -13,9 +13,12 @@ import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import { type ContextsOptions, printList } from "../across_contexts.ts";
 import { wordsOf } from "../../../base/words.ts";
-import type { OutputOptions } from "../output/formats.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { readSelection } from "../usage.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import type { Channel } from "../../../rpc/client.ts";
+import { readProblems, warnOfProblems } from "../problems.ts";
 
 /** Whether a label is one that users may set. */
 export function isUserLabel(key: string): boolean {
@@ -28,7 +31,10 @@ export function userLabelsOf(labels: Readonly<Record<string, string>>): Record<s
 }
 
 /** The row of a cluster in `cluster list`. Its status has a copy of its labels. */
-export function rowOf({ metadata, spec }: Resource<typeof ClusterStatus>) {
+export function rowOf(
+  { metadata, spec }: Resource<typeof ClusterStatus>,
+  problems: readonly Obstacle[],
+) {
   return {
     name: metadata.id,
     phase: wordsOf(Phase[spec.phase]).replace(" ", "-"),
@@ -41,6 +47,11 @@ export function rowOf({ metadata, spec }: Resource<typeof ClusterStatus>) {
     available: spec.available,
     tainted: LABEL_TAINTED in metadata.labels,
     labels: userLabelsOf(metadata.labels),
+    problems: [
+      ...new Set(
+        problems.flatMap(({ clusters, code }) => clusters.includes(metadata.id) ? code : []),
+      ),
+    ],
   };
 }
 
@@ -49,13 +60,21 @@ export async function runClusterList(
   options: ContextsOptions & OutputOptions & { readonly selector?: string },
 ): Promise<void> {
   const selection = readSelection(options.selector);
-  const read = async (state: State) =>
-    (await findResources(state, ClusterStatus, selection)).map(rowOf);
+  const shown: Obstacle[] = [];
+  const read = async (state: State, channel: Channel) => {
+    const statuses = await findResources(state, ClusterStatus, selection);
+    const problems = await readProblems(channel);
+    const ids = new Set(statuses.map(({ metadata }) => metadata.id));
+    shown.push(...problems.filter(({ clusters }) => clusters.some((id) => ids.has(id))));
+    return statuses.map((status) => rowOf(status, problems));
+  };
   await printList(options, read, {
     key: "name",
     wide: ["connected", "available", "tainted"],
+    dataOnly: ["problems"],
     empty: "no clusters",
   });
+  if (options.output !== "name" && !isData(options.output)) warnOfProblems(shown);
 }
 
 /** Reads a cluster that {@linkcode getCluster} has found. */

@@ -70,10 +70,11 @@ export async function followProgress(
     for (const id of shown.keys()) if (!stages.has(id)) say(`${id}: left the cluster`);
     shown = stages;
     if (goal.state === "ready") view.milestones.forEach((text) => say(text));
-    for (const { refs, code, reason } of view.longWaits) {
+    for (const { refs, code, reason, needsPerson, nextStep } of view.longWaits) {
       for (const { id } of refs) {
         say(`${id} is waiting: ${reason.replaceAll("<machine>", id)}`, id + code);
       }
+      if (needsPerson && nextStep) say(`next step: ${nextStep}`);
     }
     if (goal.state !== "deleted" && view.phase !== "running") {
       throw new CodedError("notFound", `Cluster "${cluster}" is being deleted`);

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
 import { oneLine, wordsOf } from "../../../base/words.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../base/errors.ts";
 import {
   type ClusterProgress,
   RolloutBlocker_Kind as Blocker,
@@ -22,6 +22,8 @@ import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { formatData, formatItem, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import { readProblems } from "../problems.ts";
 
 /** The options of `cluster status`. */
 export interface StatusOptions extends ConnectOptions, OutputOptions {
@@ -46,15 +48,29 @@ export async function runClusterStatus(
     const cluster = await getCluster(state, word);
     const show = isTerminal ? createRedrawing() : createAppending();
     let printed = "";
+    // A wait continues while the server is away, and its last frame says so.
+    const ownProblems = () =>
+      readProblems(channel).then(
+        (all) => all.filter(({ clusters }) => clusters.includes(cluster)),
+        (error) => isLive && codeOf(error) === "unavailable" ? [] : Promise.reject(error),
+      );
     for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
       const { phase, blockers: [blocker], tree } = view;
       const isGone = phase === "";
       const isDone = !isLive || !watch && blocker === undefined;
       const isLast = isDone || isGone || Date.now() >= untilMs;
       if (!isData(output)) {
-        if (tree && (isChanged || isLast)) show((isBrief) => draw(tree, isBrief), isLast);
+        const advice = isLast ? (await ownProblems()).flatMap(adviceOf) : [];
+        if (tree && (isChanged || isLast)) {
+          show((isBrief) => [...draw(tree, isBrief), ...advice], isLast);
+        }
       } else if (!isGone && (watch ? isChanged : isLast)) {
-        const data = await describe(acrossRestarts(state, untilMs), cluster, view);
+        const data = await describe(
+          acrossRestarts(state, untilMs),
+          cluster,
+          view,
+          await ownProblems(),
+        );
         const text = (watch ? formatItem : formatData)(output, data);
         if (text !== printed) writeOutput(printed = text);
       }
@@ -71,7 +87,12 @@ export async function runClusterStatus(
 }
 
 /** The fields of `cluster list`, and the progress. */
-async function describe(state: State, id: string, progress: ClusterProgress) {
+async function describe(
+  state: State,
+  id: string,
+  progress: ClusterProgress,
+  problems: readonly Obstacle[],
+) {
   const { blockers, operations, tree } = progress;
   // A new cluster has no status for a moment.
   const status = await findResource(state, ClusterStatus, id) ??
@@ -79,7 +100,7 @@ async function describe(state: State, id: string, progress: ClusterProgress) {
   const machines = tree?.parts.flatMap(({ parts }) => parts).filter(({ id }) => id !== "") ?? [];
   const names = await readHostNames(state);
   return {
-    ...rowOf(status),
+    ...rowOf(status, problems),
     rolledOut: blockers.length === 0,
     blockers: blockers.map(({ kind, id, message, isFailure }) => (
       { kind: wordsOf(Blocker[kind]).replaceAll(" ", "-"), id, message, failed: isFailure }
@@ -94,6 +115,12 @@ async function describe(state: State, id: string, progress: ClusterProgress) {
       { name: names.inText(id), uuid: id, stage, reasons }
     )),
   };
+}
+
+function adviceOf({ needsPerson, reason, nextStep }: Obstacle): string[] {
+  return needsPerson
+    ? ["", `Action required: ${oneLine(reason)}`, `  Next step: ${oneLine(nextStep)}`]
+    : [];
 }
 
 /** The lines of the tree; `isBrief` leaves out the idle machines. */

@@ -11,7 +11,10 @@ export function explainCommand(): CommandUnknownOpts {
     "explain",
     "show why a cluster, a node or another resource is not ready, and how to fix it",
   )
-    .argument("<name>", "cluster or machine; before an ID, a resource type")
+    .argument(
+      "[name]",
+      "cluster or machine; before an ID, a resource type (default: all open problems)",
+    )
     .argument("[id]", "resource ID")
     .addOption(namespaceOption())
     .option(

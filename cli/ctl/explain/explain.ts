@@ -24,14 +24,16 @@ interface ExplainOptions extends ConnectOptions {
 
 /** Prints why a resource has not reached its desired state, and how to fix that. */
 export async function runExplain(
-  word: string,
+  word: string | undefined,
   id: string | undefined,
   options: ExplainOptions & OutputOptions,
 ): Promise<void> {
   const { text, obstacles } = await withState(
     options,
     async (state, channel) =>
-      explain({ state, channel }, ...await findTarget(state, word, id), options),
+      word === undefined
+        ? answerOf(channel, { case: "problems", value: true })
+        : explain({ state, channel }, ...await findTarget(state, word, id), options),
   );
   print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
 }
@@ -43,6 +45,7 @@ function problemOf(obstacle: Obstacle) {
     severity,
     reason,
     count,
+    clusters: obstacle.clusters,
     resources: refs.map(({ namespace, type, id }) => ({ namespace, type, id })),
     since: timeOrNull(since * 1000),
     nextStep,
@@ -75,7 +78,11 @@ export async function explain(
   const kind = { namespace: options.namespace ?? namespace, type };
   const [id = name] = await resolveIds(state, kind, [name]);
   const value = { refs: [{ ...kind, id }], isBrief: !options.verbose };
-  const updates = await Array.fromAsync(ask(channel, { case: "explain", value }));
+  return await answerOf(channel, { case: "explain", value });
+}
+
+async function answerOf(...query: Parameters<typeof ask>): Promise<Explanation> {
+  const updates = await Array.fromAsync(ask(...query));
   const [explanation] = updates.flatMap((each) => each.case === "explanation" ? each.value : []);
   return explanation ?? create(ExplanationSchema);
 }

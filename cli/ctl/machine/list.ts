@@ -18,7 +18,10 @@ import type { State } from "../../../cosi/state/state.ts";
 import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
 import { readSelection } from "../usage.ts";
 import { compareNames, wordsOf } from "../../../base/words.ts";
-import type { Format } from "../output/formats.ts";
+import { type Format, isData } from "../output/formats.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import type { Channel } from "../../../rpc/client.ts";
+import { readMachineReasons, readProblems, warnOfProblems } from "../problems.ts";
 
 interface ListOptions extends ContextsOptions {
   readonly output: Format;
@@ -28,25 +31,34 @@ interface ListOptions extends ContextsOptions {
 
 /** Prints the machines by cluster and name. */
 export async function runMachineList(options: ListOptions): Promise<void> {
-  const cluster = options.cluster?.trim();
+  const [cluster, { output }] = [options.cluster?.trim(), options];
   const selection = readSelection(options.selector);
   let isClusterFound = false;
-  const read = async (state: State) => {
+  const problems: Obstacle[] = [];
+  const isTable = output !== "name" && !isData(output);
+  const read = async (state: State, channel: Channel) => {
     if (cluster !== undefined) {
       if (!spansContexts(options)) await getCluster(state, cluster);
       const clusters = await state.list(Cluster);
       isClusterFound ||= clusters.some(({ metadata }) => metadata.id === cluster);
     }
-    const [machines, statuses, upgradeList] = await Promise.all([
+    const [machines, statuses, upgradeList, reasons] = await Promise.all([
       findResources(state, MachineStatus, selection),
       findResources(state, ClusterMachineStatus),
       findResources(state, MachineUpgrade),
+      readMachineReasons(channel, { cluster: cluster ?? "" }),
     ]);
+    if (isTable) problems.push(...await readProblems(channel));
     const members = new Map(statuses.map((member) => [member.metadata.id, member]));
     const upgrades = new Map(upgradeList.map((upgrade) => [upgrade.metadata.id, upgrade]));
     return machines.filter(({ spec }) => cluster === undefined || spec.cluster === cluster)
       .map((machine) =>
-        rowOf(machine, members.get(machine.metadata.id), upgrades.get(machine.metadata.id))
+        rowOf(
+          machine,
+          members.get(machine.metadata.id),
+          upgrades.get(machine.metadata.id),
+          reasons.get(machine.metadata.id),
+        )
       )
       .sort((a, b) =>
         compareNames(a.cluster, b.cluster) || compareNames(a.role, b.role) ||
@@ -59,6 +71,12 @@ export async function runMachineList(options: ListOptions): Promise<void> {
     dataOnly: ["connected", "talosVersion", "memoryBytes", "diskBytes", "labels"],
     empty: "no machines",
   });
+  // No row shows the problems of machine sets, clusters and the server.
+  warnOfProblems(
+    problems.filter(({ machine, clusters }) =>
+      machine === "" && (cluster === undefined || clusters.includes(cluster))
+    ),
+  );
   if (cluster !== undefined && !isClusterFound) {
     throw new CodedError("notFound", `Cannot find cluster "${cluster}" in any of the contexts`);
   }
@@ -74,11 +92,12 @@ export function gigabytesOf(bytes: number): string {
   return `${Math.round(bytes / 1e9)}GB`;
 }
 
-/** The row of a machine in `machine list`. */
+/** The row of a machine in `machine list`. An older server gives no `reason`. */
 export function rowOf(
   status: Resource<typeof MachineStatus>,
   member: Resource<typeof ClusterMachineStatus> | undefined,
   upgrade: Resource<typeof MachineUpgrade> | undefined,
+  reason = member ? reasonsOfMember(member).join("; ") : status.spec.lastError,
 ) {
   const { metadata, spec } = status;
   const { processors = [], memoryModules = [], arch = "" } = spec.hardware ?? {};
@@ -96,7 +115,7 @@ export function rowOf(
     cores: processors.reduce((sum, { coreCount }) => sum + coreCount, 0),
     memory: `${Number((memoryMib / 1024).toFixed(1))}GiB`,
     disks: sizes.map(gigabytesOf).join(),
-    reason: member ? reasonsOfMember(member).join("; ") : spec.lastError,
+    reason,
     connected: spec.connected,
     talosVersion: spec.talosVersion.replace(/^v/, ""),
     memoryBytes: memoryMib * 2 ** 20,

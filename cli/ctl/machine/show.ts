@@ -4,7 +4,6 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { instantMs } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
@@ -17,9 +16,11 @@ import { formatFields, print, timeOrNull } from "../output/print.ts";
 import { labelWords } from "../output/rows.ts";
 import { disksOf, gigabytesOf, rowOf } from "./list.ts";
 import { resolveMachine } from "./name.ts";
+import type { Server } from "../answers.ts";
+import { readMachineReasons } from "../problems.ts";
 
 /** The fields of `machine list`, and more. */
-async function describe(state: State, word: string) {
+async function describe({ state, channel }: Server, word: string) {
   const id = await resolveMachine(state, word);
   const [status, member, upgrade, node] = await Promise.all([
     findResource(state, MachineStatus, id),
@@ -36,7 +37,7 @@ async function describe(state: State, word: string) {
   const { metadata, spec } = status;
   const { addresses = [], defaultGateways = [], networkLinks = [] } = spec.network ?? {};
   return {
-    ...rowOf(status, member, upgrade),
+    ...rowOf(status, member, upgrade, (await readMachineReasons(channel, { machine: id })).get(id)),
     machineSet: node?.metadata.labels[LABEL_MACHINE_SET] ?? "",
     locked: ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {}),
     configUpToDate: member?.spec.configUpToDate ?? null,
@@ -96,6 +97,6 @@ export async function runMachineShow(
   word: string,
   options: ConnectOptions & OutputOptions,
 ): Promise<void> {
-  const machine = await withState(options, (state) => describe(state, word));
+  const machine = await withState(options, (state, channel) => describe({ state, channel }, word));
   print(options.output, machine, () => formatMachine(machine));
 }
