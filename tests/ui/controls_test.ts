@@ -11,6 +11,7 @@ import { TALOS_VERSION } from "../support/server_process.ts";
 import { drainSteps, settingSteps, statusSteps } from "./controls/clusters.ts";
 import { manifestSteps, riskSteps, secretSteps } from "./controls/configuration.ts";
 import { setPause } from "./controls/fixture.ts";
+import { disruptionSteps, searchSteps, tokenSteps } from "./controls/operations.ts";
 import { uiTest } from "./harness.ts";
 
 uiTest("the controls of a running cluster", {
@@ -27,6 +28,9 @@ uiTest("the controls of a running cluster", {
   const page = await ui.open("/ui/clusters", { width: 1440, height: 900 });
   const fixture = { ui, page, cluster, t };
   await settingSteps(fixture);
+  await tokenSteps(fixture);
+  await disruptionSteps(fixture);
+  await searchSteps(fixture);
   await drainSteps(fixture);
   await secretSteps(fixture);
   await manifestSteps(fixture);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The Access page: users, service accounts, the access policy and a permission check. @module */
+/** The Access page: users, service accounts, tokens, the access policy and a permission check. @module */
 
 import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
-import { kindOf } from "../../../resources/auth/names.ts";
+import { kindOf, nameOf } from "../../../resources/auth/names.ts";
 import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useParam } from "../../core/hooks/host.ts";
@@ -17,6 +17,7 @@ import { PermissionCheck } from "./check.tsx";
 import { InviteDialog, UsersTab } from "./users.tsx";
 import { PolicyRules } from "./policy.tsx";
 import { KeyDialog, ServiceAccounts } from "./service_accounts.tsx";
+import { TokenDialog, Tokens } from "./tokens.tsx";
 
 /** Renders the Access page. */
 export function AccessScreen() {
@@ -46,7 +47,15 @@ export function AccessScreen() {
       setDialog("program");
     },
   };
-  const [other, main] = tab === "programs" ? [invite, enrol] : [enrol, invite];
+  const issue: Action = { label: "Create token", needs: "Admin", run: () => setDialog("token") };
+  const [other, main] = tab === "tokens"
+    ? [enrol, issue]
+    : tab === "programs"
+    ? [invite, enrol]
+    : [enrol, invite];
+  const names = programs.value?.flatMap(({ metadata: { id } }) =>
+    kindOf(id) === "provider" ? [] : nameOf(id)
+  );
   return (
     <Page
       title="Access"
@@ -74,6 +83,7 @@ export function AccessScreen() {
             count: programs.value?.length,
             render: () => <ServiceAccounts of={programs} />,
           },
+          { id: "tokens", label: "Tokens", render: () => <Tokens /> },
           { id: "policy", label: "Policy", render: () => <PolicyRules /> },
           {
             id: "check",
@@ -84,6 +94,7 @@ export function AccessScreen() {
       />
       {dialog === "person" && <InviteDialog onClose={close} />}
       {dialog === "program" && <KeyDialog onClose={close} />}
+      {dialog === "token" && names && <TokenDialog accounts={names} onClose={close} />}
     </Page>
   );
 }

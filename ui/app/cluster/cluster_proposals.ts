@@ -52,7 +52,7 @@ export function nameOfClusters(ids: readonly string[]): string {
 }
 
 /** Removes and sets labels or annotations. Clusters that have the result already are skipped. */
-async function planMetadata(
+export async function planMetadata(
   api: Api,
   ids: readonly string[],
   field: "labels" | "annotations",

@@ -41,13 +41,23 @@ import {
 } from "./cluster_view.ts";
 import { ControlPlaneTab } from "./control_plane_tab.tsx";
 import { useClusterDownloads } from "./downloads.ts";
-import { activitiesOf, formatHealthyCount, healthOf, restoreActivities } from "./health.ts";
+import {
+  activitiesOf,
+  findClusterProblem,
+  formatHealthyCount,
+  healthOf,
+  restoreActivities,
+  withProblem,
+} from "./health.ts";
 import { MaintenanceTab, usePause } from "./maintenance.tsx";
 import { OverviewTab } from "./overview_tab.tsx";
 import { RestoreFollowUp } from "./restore_result.tsx";
 import { ScaleDialog } from "./scale_dialog.tsx";
 import { SetsTab } from "./sets_tab.tsx";
 import { WorkloadsTab } from "./workloads_tab.tsx";
+import { useProblems } from "../../core/hooks/problems.ts";
+import { capitalize } from "../../core/text/format.ts";
+import { useRollingReboot } from "./rolling_reboot.tsx";
 
 const TYPES = { named: [ClusterStatus, EtcdRecoveryStatus], labelled: [OngoingTask, MachineSet] };
 
@@ -58,6 +68,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const remote = useResource(Cluster, id);
   const view = useClusterView(id, TYPES).value;
   const pause = usePause(id, "Pause");
+  const reboot = useRollingReboot(id);
   const template = useTemplateExport(id);
   const [scaled, scale] = useParam("scale");
   const cluster = remote.status === "gone" ? undefined : remote.value;
@@ -67,6 +78,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     ...activitiesOf(view?.(OngoingTask).values() ?? []),
   ];
   const members = useMembers(id).value ?? [];
+  const problem = findClusterProblem(useProblems().value?.obstacles ?? [], id);
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
@@ -84,6 +96,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       needs,
       run: () => propose({ ...backupRequest(id), onDone: showBackups }),
     },
+    reboot.action,
     template.action,
     { label: "Show changes", run: () => navigate(path`/changes?cluster=${id}`) },
     { label: isLocked ? "Unlock" : "Lock", needs, run: () => propose(clusterLock(id, !isLocked)) },
@@ -110,7 +123,9 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       title={id}
       crumbs={clusterBreadcrumbs(id).slice(0, 1)}
       summary={summary.join(" · ")}
-      badge={cluster && view && <HealthBadge {...healthOf(status?.spec, activities, members)} />}
+      badge={cluster && view && (
+        <HealthBadge {...withProblem(healthOf(status?.spec, activities, members), problem)} />
+      )}
       actions={cluster?.metadata.phase === "running" ? actions : []}
       inner={[...view?.(MachineSet).keys() ?? []].map((set) => ({
         label: `Scale ${set}`,
@@ -130,6 +145,11 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                   <Notice tone="changing" title="Tainted">
                     Break-glass credentials have been issued for direct access to this cluster. They
                     work until the CAs are rotated.
+                  </Notice>
+                )}
+                {problem && status?.spec.ready && activities.length === 0 && (
+                  <Notice tone="attention" title={capitalize(problem.reason)}>
+                    {problem.nextStep}
                   </Notice>
                 )}
                 <ClusterProgress id={id} />
@@ -166,6 +186,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                   />
                 )}
                 {pause.dialog}
+                {reboot.dialog}
                 {template.dialog}
               </div>
             )}

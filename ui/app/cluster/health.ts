@@ -20,6 +20,8 @@ import type { MachineRow } from "../../core/fleet/row.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";
 import { isPlannedDowntime } from "./planned_downtime.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import { sortedBy } from "../../core/text/order.ts";
 
 /** The color and text of a status badge. */
 export interface Health {
@@ -42,18 +44,20 @@ const WORDS = {
  * Converts tasks to activities. Machine upgrades are skipped: the cluster's upgrade covers them.
  */
 export function activitiesOf(tasks: Iterable<{ readonly spec: OngoingTaskSpec }>): Activity[] {
-  return [...tasks].flatMap(({ spec: { details } }): Activity[] => {
-    if (details.case === undefined || details.case === "machineUpgrade") return [];
-    if (details.case === "destroy") {
-      return [{ tone: "changing", word: "removing", text: details.value.phase }];
-    }
-    const { error, status, step } = details.value;
-    return [{
-      tone: error === "" ? "changing" : "attention",
-      word: WORDS[details.case],
-      text: error || [status, step].filter(Boolean).join(": "),
-    }];
-  });
+  // When both versions change, Kubernetes waits for Talos.
+  return sortedBy([...tasks], ({ spec }) => Number(spec.details.case === "kubernetesUpgrade"))
+    .flatMap(({ spec: { details } }): Activity[] => {
+      if (details.case === undefined || details.case === "machineUpgrade") return [];
+      if (details.case === "destroy") {
+        return [{ tone: "changing", word: "removing", text: details.value.phase }];
+      }
+      const { error, status, step } = details.value;
+      return [{
+        tone: error === "" ? "changing" : "attention",
+        word: WORDS[details.case],
+        text: error || [status, step].filter(Boolean).join(": "),
+      }];
+    });
 }
 
 /** A restore, including the first minute after it, in which the Kubernetes API starts. */
@@ -67,6 +71,24 @@ export function restoreActivities(
   return isStarting || isRestoring(restore?.spec.phase)
     ? [{ tone: "changing", word: "restoring", text: "" }]
     : [];
+}
+
+/** The most urgent of a cluster's open problems that needs a person or is an outage. */
+export function findClusterProblem(all: readonly Obstacle[], id: string): Obstacle | undefined {
+  return all.find(({ clusters, needsPerson, isOutage, isFault }) =>
+    (needsPerson || isOutage && isFault) && clusters.includes(id)
+  );
+}
+
+/** A cluster with a problem never looks healthy or merely busy. */
+export function withProblem(
+  health: ReturnType<typeof healthOf>,
+  problem: Pick<Obstacle, "reason" | "needsPerson"> | undefined,
+): ReturnType<typeof healthOf> {
+  if (problem === undefined || health.word === "removing") return health;
+  if (health.tone === "attention" || health.tone === "offline") return health;
+  const word = problem.needsPerson ? "action required" : "not ready";
+  return { tone: "attention", word, text: problem.reason };
 }
 
 /**

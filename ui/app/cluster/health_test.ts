@@ -5,9 +5,10 @@ import { create } from "@bufbuild/protobuf";
 import {
   ClusterStatusSpec_Phase as Phase,
   ClusterStatusSpecSchema,
+  OngoingTaskSpecSchema,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { MachineState } from "../../core/fleet/row.ts";
-import { healthOf } from "./health.ts";
+import { activitiesOf, healthOf } from "./health.ts";
 
 /** The badge of a cluster in which only the running machines are connected. */
 function badgeOf(...states: MachineState[]): string[] {
@@ -41,4 +42,11 @@ Deno.test("the Kubernetes API has a minute to answer after a machine has become 
   const members = [{ state: "running", sinceMs: 0 }] as const;
   const tones = [59_000, 60_000].map((nowMs) => healthOf(status, [], members, nowMs).tone);
   deepEqual(tones, ["changing", "attention"]);
+});
+
+Deno.test("the badge names the Talos upgrade while the Kubernetes upgrade waits for it", () => {
+  const tasks = (["kubernetesUpgrade", "talosUpgrade"] as const).map((kind) => (
+    { spec: create(OngoingTaskSpecSchema, { details: { case: kind, value: {} } }) }
+  ));
+  deepEqual(healthOf(undefined, activitiesOf(tasks), []).word, "upgrading Talos");
 });

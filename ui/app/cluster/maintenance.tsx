@@ -21,6 +21,7 @@ import { usePropose } from "../../core/preview/proposal.ts";
 import { useDisruptionBlock } from "./cluster_parts.tsx";
 import { caRotation } from "./cluster_proposals.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
+import { DisruptionBudgetCard } from "./disruption_budget.tsx";
 import { parseDurationField } from "./duration_field.ts";
 import {
   pausing,
@@ -155,6 +156,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
           )}
         </Load>
       </Card>
+      <DisruptionBudgetCard id={id} />
       <RepairCard id={id} />
       <Card
         title="Certificate authorities"

@@ -26,8 +26,16 @@ import { useResources } from "../../core/hooks/resources.ts";
 import { stateTerm } from "../../core/machines/state_buttons.tsx";
 import { compareNames } from "../../core/text/order.ts";
 import { isLockedCluster } from "../cluster/cluster_proposals.ts";
-import { activitiesOf, type Activity, healthOf } from "../cluster/health.ts";
+import {
+  activitiesOf,
+  type Activity,
+  findClusterProblem,
+  healthOf,
+  withProblem,
+} from "../cluster/health.ts";
 import { type RunningVersions, runningVersionsOf } from "../cluster/running_versions.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import { useProblems } from "../../core/hooks/problems.ts";
 
 /** One cluster. */
 export type ClusterRow = ReturnType<typeof rowOf>;
@@ -45,10 +53,11 @@ function rowOf(
   members: readonly MachineRow[],
   isPaused: boolean,
   isOutdated: boolean,
+  problem: Obstacle | undefined,
 ) {
   const { metadata, metadata: { id } } = cluster;
   const labels = userLabelsOf(metadata.labels);
-  const health = healthOf(status?.spec, activities, members);
+  const health = withProblem(healthOf(status?.spec, activities, members), problem);
   const remarks = [
     isLockedCluster(cluster) && "locked",
     isPaused && "paused",
@@ -87,6 +96,7 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
     useResources(ClusterMaintenance).value,
   ];
   const releases = useResources(ClusterReleaseStatus).value;
+  const problems = useProblems().value?.obstacles;
   const named = useNamesIn(activitiesOf(tasks ?? []).map(({ text }) => text));
   // Only the machines tell a planned reboot from a fault.
   const fleet = useFleet(statuses.some(({ spec }) => !spec.ready)).value;
@@ -115,8 +125,9 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         membersOf.get(id) ?? [],
         paused.has(id),
         outdated.has(id),
+        findClusterProblem(problems ?? [], id),
       );
     }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
-  }, [clusters, statuses, tasks, maintenances, releases, named, fleet, nowMs]);
+  }, [clusters, statuses, tasks, maintenances, releases, named, fleet, problems, nowMs]);
   return { ...remote, value };
 }

@@ -18,7 +18,8 @@ const COMMANDS: readonly Command[] = [
   { label: "Start a staged upgrade", to: "/upgrades?dialog=new", icon: "upgrade", needs: "Operator", keywords: "fleet canary waves talos kubernetes" },
   { label: "Get a boot image", to: "/add", icon: "download", needs: "Operator", keywords: "iso pxe installation media" },
   { label: "Invite a user", to: "/access?dialog=person", icon: "user", needs: "Admin", keywords: "add account colleague" },
-  { label: "Create a service account", to: "/access?tab=programs&dialog=program", icon: "key", needs: "Admin", keywords: "api token ci" },
+  { label: "Create a service account", to: "/access?tab=programs&dialog=program", icon: "key", needs: "Admin", keywords: "api key ci" },
+  { label: "Create a bearer token", to: "/access?tab=tokens&dialog=token", icon: "key", needs: "Admin", keywords: "api curl ci" },
   { label: "Open the audit log", to: "/changes?tab=audit", icon: "history", needs: "Admin" },
   { label: "Collect a support bundle", to: "/server?dialog=bundle", icon: "download", keywords: "diagnostics debug" },
   { label: "Set up the command line", to: "/server", icon: "terminal", keywords: "cli ctl download install" },
@@ -35,7 +36,7 @@ export function useCommands(): Entry[] {
       label: "Why?",
       key: "w",
       icon: "help",
-      keywords: "explain stuck waiting blocked",
+      keywords: "explain stuck waiting blocked problems node machine is not ready notready",
       run: () => setWhy("1"),
     },
   ];

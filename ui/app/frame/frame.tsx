@@ -9,7 +9,7 @@
 import { useContext, useEffect, useState, useSyncExternalStore } from "react";
 import { AppFrame } from "../../core/frame/app_frame.tsx";
 import { useAppearance } from "../../core/frame/preferences.ts";
-import { useActionRequired } from "../../core/hooks/fleet.ts";
+import { useProblems } from "../../core/hooks/problems.ts";
 import { type Host, useHost, useStore } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Badge } from "../../core/parts/badge.tsx";
@@ -61,11 +61,12 @@ function Layout() {
 const ANNOUNCE_MS = 30_000;
 
 /**
- * Shows the number of machines that require action in the menu and the tab title, and announces it
+ * Shows the number of machines and other resources that require action in the menu and the tab title, and announces it
  * to screen readers.
  */
 function ActionRequiredCount() {
-  const needy = useActionRequired().value?.length ?? 0;
+  const needy = (useProblems().value?.obstacles ?? [])
+    .reduce((sum, { needsPerson, count }) => sum + (needsPerson ? count : 0), 0);
   const outline = useContext(OutlineContext);
   const title = useSyncExternalStore(outline.subscribe, () => outline.get().title);
   const [said, say] = useState({ needy: 0, atMs: 0 });
@@ -84,7 +85,7 @@ function ActionRequiredCount() {
         <span className="count attention" aria-hidden="true">{formatNumber(needy)}</span>
       )}
       <span className="unseen" aria-live="polite">
-        {said.needy > 0 && count(said.needy, "machine requires action", "machines require action")}
+        {said.needy > 0 && count(said.needy, "problem requires action", "problems require action")}
       </span>
     </>
   );

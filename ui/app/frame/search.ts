@@ -33,7 +33,10 @@ function downloading(file: ClientFile): RunTask {
 /** Tasks that exist once for each cluster. */
 // deno-fmt-ignore
 const CLUSTER_TASKS = [
-  { label: "Edit patches of", run: opening("/config"), icon: "edit", keywords: "configuration extensions kernel" },
+  { label: "Edit patches of", run: opening("/config"), icon: "edit", keywords: "configuration" },
+  { label: "Edit extensions of", run: opening("/config?tab=image"), icon: "edit", keywords: "system add install kernel arguments image" },
+  { label: "Rolling reboot of", run: opening("?dialog=reboot"), icon: "machine", keywords: "restart" },
+  { label: "Disruption budget of", run: opening("?tab=maintenance"), icon: "edit", keywords: "max unavailable drain failure domain" },
   { label: "Upgrade or roll back", run: opening("/upgrade"), icon: "upgrade", keywords: "rollback update version talos kubernetes" },
   { label: "Back up or restore", run: opening("?tab=backups"), icon: "database", keywords: "backups etcd snapshots" },
   { label: "Scale", run: opening("?tab=machines"), icon: "machine", keywords: "workers nodes resize" },

@@ -72,6 +72,8 @@ export interface MachineRow {
   readonly addresses: string;
   readonly serial: string;
   readonly isConnected: boolean;
+  /** Also true while a change waits for its turn. */
+  readonly isReady: boolean;
   readonly isLocked: boolean;
   readonly isReplacing: boolean;
   readonly isAvailable: boolean;
@@ -141,6 +143,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
       addresses: batch.addresses[at] ?? "",
       serial: batch.serials[at] ?? "",
       isConnected: (flags & MachineFlag.CONNECTED) !== 0,
+      isReady: (flags & MachineFlag.READY) !== 0 && (flags & MachineFlag.CONNECTED) !== 0,
       isLocked: (flags & MachineFlag.LOCKED) !== 0,
       isReplacing: (flags & MachineFlag.REPLACING) !== 0,
       isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,

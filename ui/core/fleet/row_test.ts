@@ -4,8 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { FleetBatchSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { beginFleet } from "./row.ts";
-import { groupProblems } from "./summary.ts";
-import { forSeeds, rowOf } from "./testing.ts";
+import { forSeeds } from "./testing.ts";
 
 Deno.test("beginFleet() keeps rows sorted while machines are added, renamed and removed", () =>
   forSeeds(20, (roll) => {
@@ -42,20 +41,5 @@ Deno.test("beginFleet() decodes labels with any name, including __proto__", () =
     [["__proto__", "x=y"], ["gpu", ""]],
     [],
     [["gpu", ""]],
-  ]);
-});
-
-Deno.test("groupProblems() groups equal reasons, and ignores disconnected machines outside clusters", () => {
-  const troubles = groupProblems([
-    rowOf("a", { state: "offline", reason: "away" }),
-    rowOf("b", { state: "offline", reason: "away", cluster: "" }),
-    rowOf("c", { state: "attention", reason: "image", sinceMs: 1 }),
-    ...[9, 0, 5].map((sinceMs) => rowOf("d", { state: "attention", reason: "disk", sinceMs })),
-    rowOf("e", { state: "changing", reason: "reboots" }),
-  ]);
-  deepStrictEqual(troubles.map(({ reason, rows, sinceMs }) => [reason, rows.length, sinceMs]), [
-    ["disk", 3, 5],
-    ["image", 1, 1],
-    ["away", 1, 0],
   ]);
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Summarizes a list of machines: counts by state, problems grouped by reason, and label names.
+ * Summarizes a list of machines: counts by state, and label names.
  *
  * @module
  */
@@ -56,35 +56,6 @@ export function weightOf({ state }: MachineRow): number {
 /** Returns the machines that are neither ready nor in maintenance mode, most severe first. */
 export function unsettledMachineRefs(rows: readonly MachineRow[]): Ref[] {
   return sortedBy(summarize(rows).unsettled, weightOf).map(machineRef);
-}
-
-/** Machines that need attention for the same reason. */
-export interface ProblemGroup {
-  readonly state: MachineState;
-  readonly reason: string;
-  readonly rows: readonly MachineRow[];
-  readonly clusters: readonly string[];
-  /** The earliest start of the problem among these machines, or 0 if unknown. */
-  readonly sinceMs: number;
-}
-
-/**
- * Groups problems, most frequent first. A disconnected machine counts only if it is in a cluster.
- */
-export function groupProblems(all: readonly MachineRow[]): ProblemGroup[] {
-  const { unsettled } = summarize(all);
-  return (["attention", "offline"] as const).flatMap((state) => {
-    const hit = unsettled.filter((row) =>
-      row.state === state && (state === "attention" || row.cluster)
-    );
-    return [...Map.groupBy(hit, ({ reason }) => reason)].map(([reason, rows]) => ({
-      state,
-      reason,
-      rows,
-      clusters: [...new Set(rows.map(({ cluster }) => cluster))].filter(Boolean),
-      sinceMs: rows.reduce((first, { sinceMs }) => Math.min(first || sinceMs, sinceMs || first), 0),
-    })).sort((a, b) => b.rows.length - a.rows.length);
-  });
 }
 
 /**

@@ -22,6 +22,7 @@ export function rowOf(name: string, more: Partial<MachineRow> = {}): MachineRow 
     addresses: "",
     serial: "",
     isConnected: true,
+    isReady: true,
     isLocked: false,
     isReplacing: false,
     isAvailable: false,

@@ -56,9 +56,3 @@ export function useHostName(id: string): string | undefined {
   INDEXES.set(rows, index);
   return index.get(id)?.name;
 }
-
-/** Returns the machines that require action. This is the only subscription a hidden tab keeps. */
-export function useActionRequired(): Remote<readonly MachineRow[]> {
-  const what = { case: "fleet", value: { onlyNeedsYou: true } } as const;
-  return useTopic({ name: "needy", what, begin: beginFleet, isKeptWhileSuspended: true });
-}

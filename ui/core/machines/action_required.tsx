@@ -1,86 +1,74 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * The summary at the top of the Fleet page: problems that require action, and tasks in progress.
- *
- * @module
- */
+/** The summary at the top of the Fleet page: the server's open problems, and running tasks. @module */
 
-import { useMemo } from "react";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { seek } from "../connection/fields.ts";
 import { literal } from "../fleet/filter.ts";
 import type { MachineRow } from "../fleet/row.ts";
-import { groupProblems } from "../fleet/summary.ts";
 import { path } from "../hooks/host.ts";
+import { useProblems } from "../hooks/problems.ts";
 import { useRawResources } from "../hooks/resources.ts";
 import { Badge, type Tone } from "../parts/badge.tsx";
 import { Failure } from "../parts/load.tsx";
 import { Link, Text, Time } from "../parts/text.tsx";
 import { count, formatList } from "../text/format.ts";
-import { useRefusals } from "./no_machines.tsx";
 
 interface Line {
   readonly tone: Tone;
   readonly who: string;
   readonly reason: string;
   readonly to: string;
-  readonly clusters?: readonly string[];
+  /** Its clusters, or else its resources. */
+  readonly places?: readonly string[];
   readonly sinceMs?: number;
 }
 
 const MAX_LINES = 7;
-const STATUSES = { namespace: "default", type: "ClusterStatuses.omni.sidero.dev" };
 const TASKS = { namespace: "ephemeral", type: "OngoingTasks.omni.sidero.dev" };
-const [PHASE, API_IS_READY, TITLE] = [3, 5, 1];
-const PHASE_RUNNING = 3;
+const TITLE = 1;
+const ALL_PROBLEMS = "/?why=1";
 
-function ofClusters(tone: Tone, reason: string, clusters: readonly string[]): Line[] {
-  const to = clusters.length === 1 ? path`/clusters/${clusters[0] ?? ""}` : "/clusters";
-  return clusters.length === 0
-    ? []
-    : [{ tone, reason, clusters, to, who: count(clusters.length, "cluster") }];
+/** Who has a problem, and the page that shows its next step. */
+function subjectOf(
+  { machine, clusters, count: total, refs }: Obstacle,
+  rows: readonly MachineRow[],
+): Pick<Line, "who" | "to"> {
+  if (refs[0]?.type.startsWith("JoinRefusals.")) {
+    return { who: `${count(total, "machine")} refused`, to: "/add" };
+  }
+  if (machine !== "") {
+    const { reason = "" } = rows.find(({ id }) => id === machine) ?? {};
+    const filtered = path`/machines?q=${`reason:${literal(reason)}`}&machine=${machine}`;
+    return { who: count(total, "machine"), to: reason ? filtered : ALL_PROBLEMS };
+  }
+  if (clusters.length === 0) return { who: "Server", to: ALL_PROBLEMS };
+  const to = clusters.length === 1 ? path`/clusters/${clusters[0] ?? ""}` : ALL_PROBLEMS;
+  return { who: count(clusters.length, "cluster"), to };
 }
 
-/**
- * Shows one line per reason. Cluster statuses are loaded after the machine list, which has
- * priority.
- */
-export function ActionRequired(
-  { rows, isWhole }: { rows: readonly MachineRow[]; isWhole: boolean },
-) {
-  const statuses = useRawResources(isWhole ? STATUSES : undefined);
+function toneOf({ needsPerson, isFault, isOutage }: Obstacle): Tone {
+  if (needsPerson || isOutage && isFault) return "attention";
+  return isFault ? "offline" : "changing";
+}
+
+/** Shows one line per problem. The machines only provide the filters of the links. */
+export function ActionRequired({ rows }: { rows: readonly MachineRow[] }) {
+  const problems = useProblems();
   const tasks = useRawResources(TASKS).value ?? [];
-  const refusals = useRefusals();
-  const silent = useMemo(
-    () =>
-      statuses.value?.filter((one) =>
-        seek(one, PHASE)?.int32() === PHASE_RUNNING && !seek(one, API_IS_READY)
-      ).map(({ metadata }) => metadata.id) ?? [],
-    [statuses.value],
-  );
-  const lines: Line[] = [
-    ...ofClusters("attention", "the Kubernetes API is unreachable", silent),
-    ...refusals.slice(0, 2).map((one): Line => ({ ...one, tone: "attention", to: "/add" })),
-    ...useMemo(() => groupProblems(rows), [rows]).map(({ state, reason, rows, ...rest }) => ({
-      ...rest,
-      tone: state,
-      who: count(rows.length, "machine"),
-      reason: reason || "not connected",
-      to: path`/machines?q=${`${
-        state === "offline" ? 'disconnected !cluster:""' : "action-required"
-      } reason:${literal(reason)}`}&machine=${rows[0]?.id ?? ""}`,
-    })),
-  ];
-  if (lines.length > MAX_LINES) {
-    const { length } = lines.splice(MAX_LINES - 1);
-    lines.push({
-      tone: "offline",
-      who: count(length, "more reason"),
-      reason: "see them in the table",
-      to: "/machines?q=action-required,disconnected&sort=Reason",
-    });
+  const { obstacles: all = [], omitted = 0 } = problems.value ?? {};
+  const shown = all.length > MAX_LINES ? all.slice(0, MAX_LINES - 1) : all;
+  const lines = shown.map((one): Line => ({
+    ...subjectOf(one, rows),
+    tone: toneOf(one),
+    reason: one.reason,
+    places: one.clusters.length > 0 || one.machine ? one.clusters : one.refs.map(({ id }) => id),
+    sinceMs: one.since * 1000,
+  }));
+  if (shown.length < all.length) {
+    const who = count(all.length - shown.length + omitted, "more problem");
+    lines.push({ tone: "offline", who, reason: "see all with their next steps", to: ALL_PROBLEMS });
   }
-  const hasNoProblems = lines.length === 0;
   const titles = [...new Set(tasks.map((one) => seek(one, TITLE)?.string() ?? ""))];
   if (tasks.length > 0 && lines.length < MAX_LINES) {
     lines.push({
@@ -92,21 +80,17 @@ export function ActionRequired(
   }
   return (
     <section className="needs" aria-label="Action required">
-      {statuses.status === "failed" && (
-        <Failure what="load the health of clusters" error={statuses.error} retry={statuses.retry} />
+      {problems.status === "failed" && (
+        <Failure what="load the open problems" error={problems.error} retry={problems.retry} />
       )}
-      {hasNoProblems && (
-        <p>
-          {isWhole && statuses.status !== "loading" && (
-            <Badge tone="running">No action required.</Badge>
-          )}
-        </p>
+      {!all.some(({ needsPerson, isOutage }) => needsPerson || isOutage) && (
+        <p>{problems.status === "ready" && <Badge tone="running">No action required.</Badge>}</p>
       )}
-      {lines.map(({ tone, who, reason, to, clusters = [], sinceMs = 0 }) => (
+      {lines.map(({ tone, who, reason, to, places = [], sinceMs = 0 }) => (
         <Link key={tone + reason} to={to}>
           <Badge tone={tone}>{who}</Badge> <Text value={reason} />{" "}
           <span className="muted">
-            <Text value={formatList(clusters, 1)} />
+            <Text value={formatList(places, 1)} />
           </span>{" "}
           <span className="muted">
             <Time ms={sinceMs} />

@@ -17,6 +17,7 @@ function total(rows: readonly MachineRow[], label: string): number {
 export function FleetFigures({ rows }: { rows: readonly MachineRow[] }) {
   const members = rows.filter(({ cluster }) => cluster !== "");
   const { running, changing } = countStates(members);
+  const ready = members.filter(({ isReady }) => isReady).length;
   const available = rows.filter(({ isAvailable }) => isAvailable);
   const clusters = count(new Set(members.map(({ cluster }) => cluster)).size, "cluster");
   const share = (label: string, format: (value: number) => string) => {
@@ -28,9 +29,9 @@ export function FleetFigures({ rows }: { rows: readonly MachineRow[] }) {
     <Grid min={180}>
       <Stat
         label="Ready in clusters"
-        value={`${running} of ${members.length}`}
+        value={`${ready} of ${members.length}`}
         note={changing > 0 ? `${clusters}, ${count(changing, "machine")} changing` : clusters}
-        meter={{ value: running, max: members.length }}
+        meter={{ value: ready, max: members.length }}
         tone={members.length === 0 ? undefined : isHealthy ? "running" : "changing"}
         to="/clusters"
       />

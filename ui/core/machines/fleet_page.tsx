@@ -91,7 +91,7 @@ export function FleetPage({ lead, aside }: { lead?: ReactNode; aside?: ReactNode
       above={
         <>
           {isDashboard && <FleetFigures rows={all} />}
-          <ActionRequired rows={all} isWhole={isWhole} />
+          <ActionRequired rows={all} />
         </>
       }
       tools={

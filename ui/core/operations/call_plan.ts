@@ -59,6 +59,9 @@ export type Verb = keyof typeof OPERATIONS;
 export interface Choices {
   readonly now?: boolean;
   readonly force?: boolean;
+  /** The server reboots the machines one after another, within the disruption budget. */
+  readonly rolling?: boolean;
+  readonly powerCycle?: boolean;
   readonly successor?: string;
   readonly disks?: string[];
 }
@@ -115,7 +118,8 @@ export async function planCalls(
   const weakened = new Set<string>();
   const taken = rows.filter((row) => {
     const answer = answers.get(row);
-    const isMemberOfEtcd = row.role === "control plane" && TAKE_DOWN.includes(verb);
+    const isMemberOfEtcd = row.role === "control plane" && TAKE_DOWN.includes(verb) &&
+      !choices.rolling;
     if (typeof answer === "string") {
       skipped.push(`${row.name}: ${answer}`);
     } else if (verb === "Cancel reboot" && answer?.length === 0) {
@@ -138,7 +142,7 @@ export async function planCalls(
   const plan = {
     steps: taken.map((row) => call(stepText(verb, row), async () => void await ask(row, false))),
     notes: [
-      ...taken.length > 1 && (verb === "Reboot" || verb === "Shut down")
+      ...taken.length > 1 && !choices.rolling && (verb === "Reboot" || verb === "Shut down")
         ? ["All selected machines go down at the same time, not one after another."]
         : [],
       ...[...Map.groupBy(effects, ({ text }) => text)].map(([text, all]) =>

@@ -13,7 +13,7 @@ export function IncidentCause({ incident, reason }: { incident: Incident; reason
   const { error, patches, cluster, autoRevert } = incident;
   return (
     <>
-      {error ? <Code label="Error" text={error} /> : (
+      {error ? <Code label="Error" text={error} /> : !incident.headline.startsWith(reason) && (
         <p>
           <Text value={reason} />
         </p>

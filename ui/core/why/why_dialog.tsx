@@ -3,15 +3,17 @@
 import { useContext, useRef } from "react";
 import { useFleet } from "../hooks/fleet.ts";
 import { useStore } from "../hooks/host.ts";
+import { useProblems } from "../hooks/problems.ts";
+import { formatList } from "../text/format.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Load } from "../parts/load.tsx";
 import { OutlineContext } from "../parts/page.tsx";
 import { Link } from "../parts/text.tsx";
 import { unsettledMachineRefs } from "../fleet/summary.ts";
 import type { Ref } from "../../../cosi/resource.ts";
-import { Why } from "./why.tsx";
+import { Problem, Why } from "./why.tsx";
 
-/** Explains the current page's resources, or all unhealthy or changing machines. */
+/** Explains the current page's resources, or all open problems and changing machines. */
 export function WhyDialog({ onClose }: { onClose(): void }) {
   const { why, title, subject = title } = useStore(useContext(OutlineContext));
   return (
@@ -25,11 +27,30 @@ export function WhyDialog({ onClose }: { onClose(): void }) {
   );
 }
 
+/** The machines are explained with their incidents, so the list adds only the other problems. */
 function WhyFleet() {
+  const others = useProblems().value?.obstacles.filter(({ machine }) => machine === "") ?? [];
+  const fleet = useFleet();
+  const refs = unsettledMachineRefs(fleet.value ?? []);
   return (
-    <Load of={useFleet()} what="machines" empty={<Why refs={[]} />}>
-      {(rows) => <SteadyWhy refs={unsettledMachineRefs(rows)} />}
-    </Load>
+    <>
+      {others.length > 0 && (
+        <ul className="list" aria-label="Problems of clusters and the server">
+          {others.map((one) => (
+            <Problem
+              key={one.code + one.reason}
+              obstacle={one}
+              context={formatList(one.clusters)}
+            />
+          ))}
+        </ul>
+      )}
+      {(others.length === 0 || refs.length > 0) && (
+        <Load of={fleet} what="machines" empty={<Why refs={[]} />}>
+          {() => <SteadyWhy refs={refs} />}
+        </Load>
+      )}
+    </>
   );
 }
 
