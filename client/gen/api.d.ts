@@ -738,7 +738,7 @@ export interface Schemas {
   "batuta.KubernetesRolloutSpec.Component": { version: string; machines: Record<string, string> };
   "batuta.KubernetesRolloutSpec.Preparation": { checkedMs: number; problems: string[]; pulls: Schemas["batuta.KubernetesRolloutSpec.Pull"][] };
   "batuta.KubernetesRolloutSpec.Pull": { machine: string; images: string[] };
-  "batuta.KubernetesRolloutSpec.Step": { machine: string; component: string; from: string; to: string; appliedMs: number; isUndo: boolean };
+  "batuta.KubernetesRolloutSpec.Step": { machine: string; component: string; from: string; to: string; appliedMs: number; isUndo: boolean; furtherComponents: string[] };
   "batuta.KubernetesServicesSpec": { services: Schemas["batuta.KubernetesServicesSpec.Service"][] };
   "batuta.KubernetesServicesSpec.Service": { namespace: string; name: string; annotations: Record<string, string>; ports: string[] };
   "batuta.KubernetesSessionSpec": { endpoints: string[]; withServices: boolean };
@@ -780,8 +780,8 @@ export interface Schemas {
   "batuta.MachineRevocationSpec": { reason: string };
   "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string };
   "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string };
-  "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"] };
-  "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][] };
+  "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"]; wave?: Schemas["batuta.SlotWave"] };
+  "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][]; hasPulledAhead: boolean };
   "batuta.MachineUpgradeSpec.ImageRisk": { code: string; message: string; advice: string; isCertain: boolean; isStrict: boolean; change: string };
   "batuta.MachineVolume": { id: string; isEncrypted: boolean; filesystem: string; storedKeys: Schemas["batuta.VolumeKeySlot"][]; configuredKeys: Schemas["batuta.VolumeKeySlot"][]; bootKeys: Schemas["batuta.VolumeKeySlot"][]; failedSlots: number[]; openedInBoot: string; isAssumed: boolean };
   "batuta.MachineVolumeStatusSpec": { volumes: Schemas["batuta.MachineVolume"][]; boot: string; configSha256: string; isComplete: boolean };
@@ -850,7 +850,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
@@ -867,6 +867,7 @@ export interface Schemas {
   "batuta.SiteRevisionSpec.Proxy": { url: string; username: string; passwordRevision: string; noProxy: string[]; forServer: boolean };
   "batuta.SiteSpec": { revision: string; netbootUrl: string; netbootNetworks: string[] };
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
+  "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
   "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean };
   "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
@@ -1231,7 +1232,7 @@ export interface Schemas {
   "specs.TalosExtensionsSpec.Info": { name: string; author: string; version: string; description: string; ref: string; digest: string };
   "specs.TalosUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting" | "UpdatingMachineSchematics"; error: string; step: string; status: string; lastUpgradeVersion: string; currentUpgradeVersion: string; upgradeVersions: string[] };
   "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean };
-  "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string };
+  "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string; upNext: string[] };
   "specs.UserPilotSettings": { appToken: string };
   "specs.UserSpec": { scopes: string[]; role: string };
   "talos.resource.definitions.block.DiskSpec": { size: string; ioSize: string; sectorSize: string; readonly: boolean; model: string; serial: string; modalias: string; wwid: string; busPath: string; subSystem: string; transport: string; rotational: boolean; cdrom: boolean; devPath: string; prettySize: string; secondaryDisks: string[]; uuid: string; symlinks: string[]; firmwareVersion: string };
