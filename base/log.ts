@@ -58,9 +58,16 @@ const RANKS: Readonly<Record<LogLevel, number>> = {
   silent: 4,
 };
 
+/** Writes a line to standard error. If that is a file on a full disk, the line is dropped. */
+export function writeToStderr(line: string): void {
+  try {
+    Deno.stderr.writeSync(encoder.encode(line));
+  } catch { /* No place is left to report it. */ }
+}
+
 /** Creates a logger of JSON lines. */
 export function createLogger(options: LoggerOptions = {}): Logger {
-  const write = options.write ?? ((line) => void Deno.stderr.writeSync(encoder.encode(line)));
+  const write = options.write ?? writeToStderr;
   const least = RANKS[options.level ?? "info"];
   const at = (level: "debug" | "info" | "warn" | "error"): Logger["info"] => {
     if (RANKS[level] < least) return () => {};

@@ -63,6 +63,11 @@ interface Declaration<
    */
   readonly isEager?: boolean;
   /**
+   * Whether `act` and `finalize` also run while the store refuses writes; false by default. Only for
+   * calls that change no machine or cluster, because their inputs may not be durable then.
+   */
+  readonly actsWhileReadOnly?: boolean;
+  /**
    * Called at startup. Calls `wake` for each item whose `outside` inputs change, until the signal
    * aborts.
    */

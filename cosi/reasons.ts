@@ -32,6 +32,13 @@ export const EngineReason = defineReasons({
     description: "A dependent resource is being deleted and still has finalizers.",
     nextStep: "Batuta continues when the dependent resource is deleted.",
   },
+  WaitingForStateStore: {
+    severity: "progress",
+    message: "the server cannot write its state",
+    description: "The server changes no machine or cluster while it cannot record the change.",
+    nextStep:
+      'Run "batuta ctl doctor" for the cause. Batuta continues when the store accepts writes.',
+  },
   NotApplicable: {
     severity: "progress",
     isSummary: true,

@@ -13,13 +13,14 @@ import { join } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { CodedError, codeOf, ifExists } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { blobDirectory, blobPath, writeBlob } from "./blobs.ts";
+import { blobDirectory, blobPath, listNames, writeBlob } from "./blobs.ts";
 import { type CacheSpace, openCacheSpace } from "./cache_space.ts";
 import { download } from "./download.ts";
 import type { FileBody } from "./http.ts";
 import { describeManifest, digestOf, MAX_MANIFEST_BYTES } from "./manifest.ts";
 import { connectOrigins, type FetchedManifest, type Origins } from "./origin.ts";
 import { DIGEST, type Repository } from "./reference.ts";
+import { unlessDiskRefuses } from "../base/disk.ts";
 
 export interface CacheOptions {
   readonly directory: string;
@@ -49,10 +50,14 @@ const ORIGIN_TIMEOUT_MS = 10_000;
 /** Opens the cache, and deletes the partial downloads of an earlier process. */
 export async function openPullThroughCache(options: CacheOptions): Promise<PullThroughCache> {
   const { directory, maxBytes } = options;
-  await ifExists(Deno.remove(join(directory, "partial"), { recursive: true }));
-  const kept = [blobDirectory(directory), join(directory, "tags")];
-  for (const path of [...kept, join(directory, "partial")]) {
-    await Deno.mkdir(path, { recursive: true });
+  const [partial, kept] = [join(directory, "partial"), [
+    blobDirectory(directory),
+    join(directory, "tags"),
+  ]];
+  // The directories stay, because a full disk could not create them again.
+  for (const path of [...kept, partial]) await Deno.mkdir(path, { recursive: true });
+  for (const name of await listNames(partial)) {
+    await Deno.remove(join(partial, name), { recursive: true }).catch(unlessDiskRefuses);
   }
   return new PullThroughCache(options, await openCacheSpace(kept, maxBytes));
 }
@@ -73,6 +78,10 @@ export class PullThroughCache {
 
   get usedBytes(): number {
     return this.#space.usedBytes;
+  }
+
+  giveWay(bytes: number): Promise<void> {
+    return this.#space.giveWay(bytes);
   }
 
   hasOrigin(host: string): boolean {

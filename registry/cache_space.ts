@@ -5,9 +5,10 @@
 import { join } from "node:path";
 import { CodedError, ifExists } from "../base/errors.ts";
 import { listNames } from "./blobs.ts";
+import type { Expendable } from "../base/disk.ts";
 
 /** Accounts for the files of a cache, and deletes the least recently used ones. */
-export interface CacheSpace {
+export interface CacheSpace extends Expendable {
   readonly usedBytes: number;
   /** Marks a file as recently used, and returns its size; `undefined` if it is not cached. */
   use(path: string): number | undefined;
@@ -40,14 +41,15 @@ export async function openCacheSpace(
   const costOf = (size: number) => Math.max(size, MIN_FILE_BYTES);
   let stored = found.reduce((sum, { size }) => sum + costOf(size), 0);
   let reserved = 0;
+  let isPaused = false;
   const forget = (path: string): void => {
     const size = files.get(path);
     if (size !== undefined) stored -= costOf(size);
     files.delete(path);
   };
-  const evict = async (): Promise<void> => {
+  const evict = async (limit = maxBytes): Promise<void> => {
     for (const path of files.keys()) {
-      if (stored + reserved <= maxBytes) return;
+      if (stored + reserved <= limit) return;
       forget(path);
       await ifExists(Deno.remove(path));
     }
@@ -57,12 +59,20 @@ export async function openCacheSpace(
     get usedBytes() {
       return stored + reserved;
     },
+    giveWay: async (bytes) => {
+      isPaused = bytes > 0;
+      if (isPaused) await evict(stored + reserved - bytes);
+    },
     use: (path) => {
       const size = files.get(path);
       if (size !== undefined && files.delete(path)) files.set(path, size);
       return size;
     },
     add: async (path, size, write) => {
+      if (isPaused) {
+        const text = "The disk of the registry's cache is almost full; free up disk space";
+        throw new CodedError("resourceExhausted", text);
+      }
       if (reserved + costOf(size) > maxBytes) {
         throw new CodedError(
           "resourceExhausted",

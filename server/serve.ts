@@ -30,7 +30,7 @@ import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
-import { type Context, inBackground, startReconcilers } from "./start/context.ts";
+import { type Context, inBackground, startReconcilers, untilStored } from "./start/context.ts";
 import { startKms } from "./start/kms.ts";
 import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
@@ -43,9 +43,16 @@ import { findPrivateKey, seedState } from "./seed/seed.ts";
 import { warnOfOmittedCa } from "./seed/site_media.ts";
 import { startControllers } from "./start/controllers.ts";
 import { openStore } from "./start/store.ts";
-import { reportWritability, type WatchedState, watchStore } from "./start/store_health.ts";
+import {
+  reportWritability,
+  type WatchedState,
+  type WatchedStore,
+  watchStore,
+} from "./start/store_health.ts";
 import type { UiSource } from "./ui/files.ts";
 import { Announcements } from "./view/announcement_feed.ts";
+import { deferring } from "../cosi/state/write_outage.ts";
+import { watchDisks } from "./start/disk_space.ts";
 
 /** A running server. */
 export interface Server extends Pick<ApiPort, "url" | "caPem"> {
@@ -127,7 +134,8 @@ export async function startServer(
     log,
     clock,
     announcements: new Announcements(),
-    readinessChecks: [],
+    readinessNotes: [],
+    expendable: [],
     tlsListeners: [],
     engineMetrics: engineMetrics(registry),
     signal: stop.signal,
@@ -167,17 +175,17 @@ async function startParts(
   for (const reason of config.notices) log.warn("configuration notice", { reason });
   const markActive = processMetrics(context.registry);
   const apiPort = await openApiPort(context);
-  const { state, backend, early } = await startState(context, apiPort, isRestored);
+  const { state, backend, report, early } = await startState(context, apiPort, isRestored);
   markActive();
   // Starts after the state, which holds the last confirmed time.
   const ntpPort = startNtp(context);
   const acme = startAcme(context, state);
-  const material = await seedState(state, context.offers ?? config, {
+  const material = await seedState(deferring(state), context.offers ?? config, {
     version: VERSION,
     random: secureRandom,
     joinUrls: await checkDroppedUrls(state, config, log),
   });
-  await keepRevocations(context, state);
+  await untilStored(context, state, () => keepRevocations(context, state));
   const gateway = early ?? await startGateway(context, apiPort, state, material.privateKey);
   const { audit, planes: kubernetes } = gateway;
   warnOfOmittedCa(state, log);
@@ -189,6 +197,7 @@ async function startParts(
   await startBackupRetention(context, state);
   const registryPort = context.bundles && await (await import("./start/registry.ts"))
     .startRegistry(context, context.bundles, state, machines.tunnel.net);
+  watchDisks(context, state, report, audit);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
@@ -231,17 +240,17 @@ async function startState(
   context: Context,
   apiPort: ApiPort,
   isRestored: boolean,
-): Promise<WatchedState & { readonly early: Gateway | undefined }> {
+): Promise<WatchedState & Pick<WatchedStore, "report"> & { readonly early: Gateway | undefined }> {
   const { config, log, cleanup, registry, fail } = context;
   const ephemeral = new Set(CATALOGUE.filter((type) => type.ephemeral).map(({ type }) => type));
   const opened = await openStore(config, {
     ...context,
-    onStandby: (active) =>
-      apiPort.setReason(
-        active === undefined ? "starting" : `on standby: "${active}" is the active server`,
-      ),
+    onWait: (reason) => apiPort.setReason(reason ?? "starting"),
   });
-  const { store, backend, isWritable, failedWrites } = watchStore(opened, config.state.kind);
+  const { store, backend, report, isWritable, failedWrites } = watchStore(
+    opened,
+    config.state.kind,
+  );
   // The state closes after the gateway, so a standby finds this server's ports free.
   const afterGateway = cleanup.use(new AsyncDisposableStack());
   let early: Gateway | undefined;
@@ -253,6 +262,7 @@ async function startState(
   const state = await openState({
     store,
     early: { types: GATEWAY_TYPES, format: FORMAT, start },
+    format: FORMAT,
     isEphemeral: (type) => ephemeral.has(type),
     log,
     // Enough for two versions of the statuses of 10,000 machines, for three slow clients at once.
@@ -260,14 +270,14 @@ async function startState(
     onFailure: fail,
   });
   afterGateway.defer(() => state.close());
-  await migrateState(state, log);
+  await untilStored(context, state, () => migrateState(state, log));
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
-  inBackground(context, keepClockCheckpoint(context, state, isWritable));
+  inBackground(context, keepClockCheckpoint(context, state));
   // Limits the watch histories to 30,000 events of about a kilobyte each. V8 shrinks its heap once,
   // about half a minute after a burst, so memory that is freed later would stay resident.
   const ageing = periodic("state.WatchHistories", 15_000, () => state.ageHistories(30_000));
   startReconcilers(context, state, ageing);
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
-  return { state, backend, early };
+  return { state, backend, report, early };
 }

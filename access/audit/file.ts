@@ -8,8 +8,7 @@
  * @module
  */
 
-import { DatabaseSync, type StatementSync } from "node:sqlite";
-import { CodedError } from "../../base/errors.ts";
+import { LogDatabase } from "../../base/log_database.ts";
 import type { AuditRecord } from "./record.ts";
 
 /** The path for an in-memory log, which is lost when the process exits. */
@@ -56,82 +55,57 @@ const RECENT = 50_000;
 /** An open audit log database. */
 export class AuditFile {
   readonly #path: string;
-  readonly #database: DatabaseSync;
-  readonly #statements = new Map<string, StatementSync>();
+  readonly #database: LogDatabase;
 
   /** Opens the file. A missing file is created with mode 0600. */
   constructor(path: string) {
     this.#path = path;
-    let database: DatabaseSync | undefined;
-    try {
-      if (path !== IN_MEMORY) {
-        Deno.openSync(path, { append: true, create: true, mode: 0o600 }).close();
-      }
-      this.#database = database = new DatabaseSync(path);
-      database.exec(SCHEMA);
-    } catch (cause) {
-      database?.close();
-      const advice = "check audit.path and its permissions, or move a damaged file away";
-      throw new CodedError("unavailable", `Cannot open audit log "${path}": ${advice}`, { cause });
-    }
-  }
-
-  #prepare(sql: string): StatementSync {
-    if (!this.#database.isOpen) {
-      throw new CodedError(
-        "unavailable",
-        "The audit log is closed: the server has closed its database file and cannot read or write events",
-      );
-    }
-    if (!this.#statements.has(sql)) this.#statements.set(sql, this.#database.prepare(sql));
-    return this.#statements.get(sql) as StatementSync;
-  }
-
-  #number(sql: string, ...values: number[]): number | undefined {
-    const [value] = Object.values(this.#prepare(sql).get(...values) ?? {});
-    return typeof value === "number" ? value : undefined;
+    const advice = "check audit.path and its permissions, or move a damaged file away";
+    this.#database = new LogDatabase({ path, schema: SCHEMA, name: "audit log", advice });
   }
 
   /** The last ID that was given out; 0 before the first. */
   lastId(): number {
-    return this.#number("SELECT seq FROM sqlite_sequence") ?? 0;
+    return this.#database.number("SELECT seq FROM sqlite_sequence") ?? 0;
   }
 
   /** The oldest stored ID, or the next ID to be assigned if the log is empty. */
   firstId(): number {
-    return this.#number("SELECT MIN(id) FROM events") ?? this.lastId() + 1;
+    return this.#database.number("SELECT MIN(id) FROM events") ?? this.lastId() + 1;
   }
 
   /** An ID before which all records are older than `timeMs`, even if the clock was changed. */
   firstIdSince(timeMs: number): number {
     const sql = `SELECT IIF(COUNT(*) < ${RECENT}, MIN(id), 0)
       FROM (SELECT id FROM events WHERE timeMs >= ? LIMIT ${RECENT})`;
-    return Math.max(this.#number(sql, timeMs) ?? this.lastId() + 1, this.firstId());
+    return Math.max(this.#database.number(sql, timeMs) ?? this.lastId() + 1, this.firstId());
   }
 
   /** The bytes of the pages in use. */
   sizeBytes(): number {
-    const of = (name: string): number => this.#number(`PRAGMA ${name}`) ?? 0;
+    const of = (name: string): number => this.#database.number(`PRAGMA ${name}`) ?? 0;
     return (of("page_count") - of("freelist_count")) * of("page_size");
   }
 
   /** Writes all of the records, or none. */
   append(records: readonly AuditRecord[]): void {
-    const insert = this.#prepare("INSERT INTO events VALUES (NULL, ?, ?, ?, ?, ?, ?, ?)");
-    this.#database.exec("BEGIN IMMEDIATE");
+    this.#database.begin();
     try {
+      const insert = this.#database.prepare(
+        "INSERT INTO events VALUES (NULL, ?, ?, ?, ?, ?, ?, ?)",
+      );
       for (const { timeMs, type, resourceType, resourceId, cluster, actor, line } of records) {
         insert.run(Math.floor(timeMs), type, resourceType, resourceId, cluster, actor, line);
       }
       this.#database.exec("COMMIT");
     } finally {
-      if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
+      this.#database.rollBack();
     }
   }
 
   /** Returns the records with IDs from `first` to `last` that match the filter, oldest first. */
   read(first: number, last: number, filter: AuditFilter = {}): StoredRecord[] {
-    return this.#prepare(`SELECT * FROM events NOT INDEXED
+    return this.#database.prepare(`SELECT * FROM events NOT INDEXED
       WHERE id BETWEEN :first AND :last AND timeMs >= :fromMs AND timeMs < :untilMs
         AND :type IN ('', type) AND :resourceId IN ('', resourceId) AND :cluster IN ('', cluster)
         AND :resourceType COLLATE NOCASE IN ('', resourceType) AND :actor COLLATE NOCASE IN ('', actor)
@@ -145,12 +119,12 @@ export class AuditFile {
   removeOldest(count: number, beforeMs = ANY.untilMs): number {
     const first = this.firstId();
     const kept = "SELECT MIN(id) FROM events NOT INDEXED WHERE id < ? AND timeMs >= ?";
-    const end = this.#number(kept, first + count, beforeMs) ??
+    const end = this.#database.number(kept, first + count, beforeMs) ??
       Math.min(first + count, this.lastId() + 1);
     if (end === first) return 0;
-    const { changes } = this.#prepare("DELETE FROM events WHERE id < ?").run(end);
+    const { changes } = this.#database.prepare("DELETE FROM events WHERE id < ?").run(end);
     // Each step of this statement frees one page, so `all` runs it to completion.
-    this.#prepare("PRAGMA incremental_vacuum").all();
+    this.#database.prepare("PRAGMA incremental_vacuum").all();
     return Number(changes);
   }
 

@@ -6,6 +6,7 @@
  * An event for a change is written before the caller gets its response. Frequent access events are
  * batched into one transaction. An unwritable file does not block work on clusters: events are
  * buffered in memory, and if the buffer is full the log later records how many events were lost.
+ * Refusing requests instead would turn a full disk into an outage of every cluster's API.
  *
  * @module
  */
@@ -59,6 +60,7 @@ export class AuditLog {
   #lost = 0;
   #isSynced = true;
   #isFailing = false;
+  #error: unknown;
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
@@ -111,6 +113,12 @@ export class AuditLog {
   #fail(error: unknown): void {
     if (!this.#isFailing) this.#options.log.error("audit log cannot be written", { error });
     this.#isFailing = true;
+    this.#error = error;
+  }
+
+  /** Why events wait in memory; `undefined` while none does for that reason. */
+  get error(): unknown {
+    return this.#isFailing && this.#waiting.length > 0 ? this.#error : undefined;
   }
 
   /** Resolves when new records are written or the signal aborts. */
@@ -162,6 +170,11 @@ export class AuditLog {
   /** Writes the buffered events and closes the file. */
   close(): void {
     this.flush();
+    // The server's log usually goes to another place, and is the last one left.
+    for (const { line } of this.#waiting) {
+      this.#options.log.warn("audit event not stored", { reason: line.trim() });
+    }
+    if (this.#lost > 0) this.#options.log.error("audit events lost", { count: this.#lost });
     this.file.close();
   }
 }

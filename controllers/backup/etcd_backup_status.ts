@@ -84,6 +84,7 @@ type Ports = BackupPorts & { readonly retention: Retention };
 export function etcdBackupStatusController(ports: Ports): Controller {
   return defineController({
     name: "backup.EtcdBackupStatusController",
+    actsWhileReadOnly: true,
     primary: Cluster,
     inputs: INPUTS,
     output: EtcdBackupStatus,

@@ -81,6 +81,7 @@ export function serverBackupStatusController(ports: Ports): Controller {
   const { clock, serverBackup: { findArchive, folder, intervalMs } } = ports;
   return defineController({
     name: "backup.ServerBackupStatusController",
+    actsWhileReadOnly: true,
     primary: EtcdBackupStoreStatus,
     inputs: INPUTS,
     output: ServerBackupStatus,

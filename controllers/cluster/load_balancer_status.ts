@@ -46,6 +46,7 @@ export function loadBalancerStatusController(
 ): Controller {
   return defineController({
     name: "cluster.LoadBalancerStatusController",
+    actsWhileReadOnly: true,
     primary: LoadBalancerConfig,
     isEager: true,
     inputs: inputsOf(balancers),

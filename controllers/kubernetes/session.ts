@@ -24,6 +24,7 @@ export function kubernetesSessionController(
 ): Controller {
   return defineController({
     name: "kubernetes.SessionController",
+    actsWhileReadOnly: true,
     primary: LoadBalancerConfig,
     isEager: true,
     inputs: {

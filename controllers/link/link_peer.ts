@@ -19,6 +19,7 @@ import { LinkStatus } from "../../resources/link/link_status.ts";
 export function linkPeerController({ peers }: { readonly peers: PeerTable }): Controller {
   return defineController({
     name: "link.PeerController",
+    actsWhileReadOnly: true,
     primary: Link,
     output: LinkStatus,
     // Each reconcile waits for the tunnel's thread, and after a server start every Talos session

@@ -74,6 +74,7 @@ export function targetStatusController(ports: NotificationPorts): Controller {
   let observedMs = Infinity;
   return defineController({
     name: "notifications.TargetController",
+    actsWhileReadOnly: true,
     primary: NotificationTarget,
     inputs: INPUTS,
     output: NotificationTargetStatus,

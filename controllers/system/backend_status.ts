@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reports whether the state store accepts writes. @module */
+/** Reports whether the state store accepts writes, and the disks have room. @module */
 
 import { defineCollector } from "../../cosi/collector.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { Controller } from "../../cosi/controller.ts";
 import type { CallOptions, Plan } from "../../cosi/plan.ts";
 import { BackendStatus } from "../../resources/system/backend_status.ts";
+import { StorageReason } from "../../resources/reasons/storage.ts";
 
 /** The result of the last write to the state store. */
 export interface BackendHealth {
@@ -14,6 +15,10 @@ export interface BackendHealth {
   readonly kind: string;
   /** The error of the write; empty if it succeeded. */
   readonly error: string;
+  /** Why the audit log cannot be written. */
+  readonly auditError?: string;
+  /** One directory on each disk that is almost full. */
+  readonly lowDisks?: string[];
 }
 
 /** Streams the health of the store, starting with the current value. */
@@ -32,9 +37,20 @@ export function backendStatusController(
   });
 }
 
-/** Derives the BackendStatus from the result of the last write. */
+/** Derives the BackendStatus from the health. The gravest problem gives the reason code. */
 export function planBackendStatus(
-  { value: { kind, error } }: { readonly value: BackendHealth },
+  { value }: { readonly value: BackendHealth },
 ): Plan<typeof BackendStatus> {
-  return { kind: "write", spec: { kind, healthy: error === "", error } };
+  const { error, auditError = "", lowDisks = [] } = value;
+  const problems = [
+    ...error === "" ? [] : [StorageReason.StateNotWritable(error)],
+    ...auditError === "" ? [] : [StorageReason.AuditLogNotWritable(auditError)],
+    ...lowDisks.map((directory) => StorageReason.DiskSpaceLow(directory)),
+  ];
+  const message = problems.map(({ message }) => message).join("; ");
+  return {
+    kind: "write",
+    spec: { ...value, healthy: error === "" },
+    ...problems[0] && { waiting: { ...problems[0], message } },
+  };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
 import { BackendStatus } from "../../resources/system/backend_status.ts";
 import {
@@ -8,6 +8,7 @@ import {
   backendStatusController,
   planBackendStatus,
 } from "./backend_status.ts";
+import { StorageReason } from "../../resources/reasons/storage.ts";
 
 Deno.test("planBackendStatus() shows a refused write with its reason", () => {
   const plan = (error: string) => planBackendStatus({ value: { kind: "sqlite", error } });
@@ -18,7 +19,16 @@ Deno.test("planBackendStatus() shows a refused write with its reason", () => {
   deepStrictEqual(plan("disk is full"), {
     kind: "write",
     spec: { kind: "sqlite", healthy: false, error: "disk is full" },
+    waiting: StorageReason.StateNotWritable("disk is full"),
   });
+});
+
+Deno.test("planBackendStatus() names every problem under the code of the gravest", () => {
+  const value = { kind: "etcd", error: "", auditError: "no space", lowDisks: ["/data"] };
+  const plan = planBackendStatus({ value });
+  ok(plan.kind === "write");
+  strictEqual(plan.waiting?.code, "AuditLogNotWritable");
+  match(plan.waiting.message, /no space; .*\/data is almost full/);
 });
 
 Deno.test("system.BackendStatusController follows the store", async () => {

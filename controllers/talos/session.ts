@@ -53,6 +53,7 @@ export function talosSessionController(
 ): Controller {
   return defineController({
     name: "talos.SessionController",
+    actsWhileReadOnly: true,
     primary: Machine,
     // The configuration only triggers a reconcile: once it exists, the cluster has credentials.
     inputs: { ...INPUTS, config: unread(one(ClusterMachineConfig)) },

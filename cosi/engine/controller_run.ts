@@ -33,6 +33,7 @@ import type { Cause, Requeuer } from "./triggers.ts";
 import type { ItemWait, WaitRegistry } from "./waits.ts";
 import type { Work } from "./work.ts";
 import { WorkQueue } from "./work_queue.ts";
+import { holdWhileReadOnly } from "./held_items.ts";
 
 /** The services and settings that all controllers of a runtime share. */
 export interface RunShared {
@@ -78,6 +79,7 @@ export class ControllerRun {
   readonly #conflicted = new Set<string>();
   /** Why each item is queued. The keys of lookups start with a null character. */
   readonly #causes = new Map<string, Cause>();
+  readonly #hold: ReturnType<typeof holdWhileReadOnly>;
   #restored: readonly Cause[] = [];
   #isStarted = false;
   #lastResynced = "";
@@ -87,6 +89,7 @@ export class ControllerRun {
     this.#controller = controller;
     this.#shared = shared;
     this.#work = createWork(controller, shared);
+    this.#hold = holdWhileReadOnly(shared.state, (id) => this.#add(id, "retry"));
     const { timers, slicer, onFatal } = shared;
     const common = { timers, slicer, onFault: onFatal };
     this.#queue = new WorkQueue({
@@ -254,7 +257,9 @@ export class ControllerRun {
       observe(result.waiting === undefined ? "done" : "waiting");
       return result.retryAfterMs;
     } catch (error) {
-      observe("failed");
+      const isHeld = this.#hold(id, error);
+      observe(isHeld ? "waiting" : "failed");
+      if (isHeld) return void this.#succeeded(id, { waiting: EngineReason.WaitingForStateStore() });
       return signal.aborted ? undefined : this.#failed(id, error);
     }
   }

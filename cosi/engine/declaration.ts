@@ -34,6 +34,7 @@ export interface DerivingController {
   readonly plansTeardown: boolean;
   readonly joinsTeardown?: boolean;
   readonly isEager: boolean;
+  readonly actsWhileReadOnly?: boolean;
   readonly actTimeoutMs: number;
   readonly debounceMs?: number | undefined;
   readonly listen?: (wake: (id: string) => void, signal: AbortSignal) => void;

@@ -218,7 +218,10 @@ class Run {
 
   /** Traces and reports a call to an external system. */
   #call<T>(name: "act" | "finalize", call: () => Promise<T>): Promise<T> {
-    const { controller, tracer, onCall } = this.#options;
+    const { controller, state, tracer, onCall } = this.#options;
+    // Intent is stored before the call. Users cannot pause or lock meanwhile either.
+    const refusal = controller.actsWhileReadOnly ? undefined : state.writability?.refusal();
+    if (refusal !== undefined) return Promise.reject(refusal);
     onCall(this.#id, name);
     return tracer.span(name, { controller: controller.name, id: this.#id }, call);
   }

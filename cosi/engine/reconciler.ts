@@ -14,6 +14,7 @@ import type { Kind, Metadata } from "../resource.ts";
 import type { RunShared } from "./controller_run.ts";
 import type { Subscription } from "./subscriptions.ts";
 import { WorkQueue } from "./work_queue.ts";
+import { holdWhileReadOnly } from "./held_items.ts";
 
 /** A kind, and the keys to queue for each of its stored, changed or deleted resources. */
 export type Watch = readonly [kind: Kind, keysOf: (metadata: Metadata) => Iterable<string>];
@@ -58,6 +59,7 @@ export class ReconcilerRun {
   readonly #shared: RunShared;
   readonly #queue: WorkQueue;
   readonly #attempts = new Map<string, number>();
+  readonly #hold: ReturnType<typeof holdWhileReadOnly>;
 
   constructor(reconciler: Reconciler, shared: RunShared) {
     const { name, watches = [], keys = () => [], concurrency = 1 } = reconciler;
@@ -65,6 +67,7 @@ export class ReconcilerRun {
     this.name = name;
     this.#reconciler = reconciler;
     this.#shared = shared;
+    this.#hold = holdWhileReadOnly(shared.state, (key) => this.#queue.add(key));
     this.#queue = new WorkQueue({
       concurrency,
       timers,
@@ -114,6 +117,7 @@ export class ReconcilerRun {
       this.#attempts.delete(id);
       return delayMs ?? undefined;
     } catch (error) {
+      if (this.#hold(id, error)) return undefined;
       const attempt = (this.#attempts.get(id) ?? 0) + 1;
       this.#attempts.set(id, attempt);
       if (!signal.aborted && codeOf(error) !== "conflict") {

@@ -14,6 +14,7 @@ import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
 import { createResource, draftOf, findRaw, hasContent } from "../typed.ts";
 import { staleIfConflict, StaleRead } from "./failures.ts";
+import { deferring } from "../state/write_outage.ts";
 
 /** The attempts of a finalizer edit after write conflicts. Then the whole reconcile is retried. */
 const FINALIZER_ATTEMPTS = 10;
@@ -33,7 +34,8 @@ export class StateWriter {
   readonly #onWrite: () => void;
 
   constructor({ state, name, onWrite }: WriterOptions) {
-    this.#state = state;
+    // Outputs are derived again after a crash, and no call relies on one before it is stored.
+    this.#state = deferring(state);
     this.#name = name;
     this.#onWrite = onWrite;
   }

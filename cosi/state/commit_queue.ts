@@ -11,10 +11,11 @@
 
 import { CodedError, codeOf } from "../../base/errors.ts";
 import { StringTable } from "../../base/string_table.ts";
-import type { Store } from "./store.ts";
+import { BATCH_LIMITS, type Store } from "./store.ts";
 import type { KindTable } from "./kind_table.ts";
 import type { RawResource } from "./raw_resource.ts";
 import { settleInSlices } from "./slices.ts";
+import { isWriteRefused } from "./write_outage.ts";
 
 /**
  * Validates a write. Returns the new resource, `undefined` to delete, or `stored` for no change.
@@ -34,6 +35,7 @@ interface Write {
   readonly table: KindTable;
   readonly id: string;
   readonly decide: Decide;
+  readonly isDeferrable: boolean;
   resolve(next: RawResource | undefined): void;
   reject(error: unknown): void;
 }
@@ -41,9 +43,6 @@ interface Write {
 interface Pending extends Change {
   readonly write: Write;
 }
-
-/** The size limits of one batch, which keep each commit short. */
-const BATCH_LIMITS = { changes: 1024, bytes: 4 << 20 };
 
 /** Error codes that mean that the store rejected the whole batch and is still usable. */
 const REFUSALS: ReadonlySet<string> = new Set([
@@ -88,6 +87,7 @@ export class CommitQueue {
     table: KindTable,
     id: string,
     decide: Decide,
+    isDeferrable = false,
   ): RawResource | undefined | Promise<RawResource | undefined> {
     if (table.ephemeral || this.#options.store.immediate) return this.#writeNow(table, id, decide);
     return new Promise((resolve, reject) => {
@@ -96,6 +96,7 @@ export class CommitQueue {
         table,
         id,
         decide,
+        isDeferrable,
         resolve(next) {
           table.writers--;
           resolve(next);
@@ -195,8 +196,10 @@ export class CommitQueue {
   }
 
   async #commit(batch: readonly Pending[]): Promise<void> {
+    const isDeferrable = batch.every(({ write }) => write.isDeferrable);
     try {
       await this.#options.store.commit({
+        isDeferrable,
         revision: batch[batch.length - 1]?.revision ?? this.#revision,
         changes: batch.map(({ table, id, stored, next, revision }) => ({
           ref: { namespace: table.namespace, type: table.type, id },
@@ -209,7 +212,12 @@ export class CommitQueue {
       // One invalid change must not fail the rest of its batch.
       if (codeOf(error) === "invalidArgument" && batch.length > 1) {
         for (const change of batch) await this.#commit([change]);
-      } else this.#failed(batch, error);
+        return;
+      }
+      const kept = batch.filter(({ write }) => write.isDeferrable && isWriteRefused(error));
+      const isRetried = kept.length > 0 && !isDeferrable;
+      this.#failed(isRetried ? batch.filter(({ write }) => !write.isDeferrable) : batch, error);
+      if (isRetried) await this.#commit(kept);
       return;
     }
     this.#options.apply(batch);

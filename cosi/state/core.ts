@@ -5,19 +5,20 @@
  * it becomes visible.
  *
  * Architecture invariant: every change that a reader or watcher has seen survives a crash, unless
- * its type is ephemeral, and every acknowledged write is visible.
+ * it is ephemeral or deferred (`write_outage.ts`), and every acknowledged write is visible.
  *
  * @module
  */
 
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import { silentLogger } from "../../base/log.ts";
 import type { Instant, Kind, Ref } from "../resource.ts";
+import type { StateOptions } from "./state_options.ts";
 import type { Store, StoreImage } from "./store.ts";
 import type { BacklogBudget } from "./backlog.ts";
 import { type Epoch, newCookie } from "./bookmark.ts";
-import { type Change, CommitQueue } from "./commit_queue.ts";
+import { type Change, CommitQueue, type Decide } from "./commit_queue.ts";
 import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
 import { type LoadOptions, loadState } from "./load.ts";
@@ -42,27 +43,14 @@ import { Tables } from "./tables.ts";
 import { waitForFinalizers } from "./wait_for_finalizers.ts";
 import { startPosition } from "./watch_start.ts";
 import { Watcher, type WatcherOptions } from "./watcher.ts";
+import { ALWAYS_WRITABLE, type Writability, WriteOutage } from "./write_outage.ts";
 
 /** The event history limits of each kind: enough for a burst from many machines. */
 const HISTORY: HistoryLimits = { events: 4096, bytes: 8 << 20 };
 
-export interface StateOptions {
-  /** The storage backend. It is closed together with the state. */
-  readonly store: Store;
-  /** Whether the resources of a type live in memory only. */
-  readonly isEphemeral?: (type: string) => boolean;
-  readonly clock?: Clock;
-  readonly log?: Logger;
-  /** The limits of the event history of each kind. */
-  readonly history?: Partial<HistoryLimits>;
-  /** The memory budget for the backlogs of slow watches, 0 by default. Beyond it, a watch fails. */
-  readonly backlogBytes?: number;
-  /** Called once when the store fails permanently. The process should then restart. */
-  readonly onFailure?: (error: unknown) => void;
-}
-
 /** The state, with additional methods that are only available in process. */
 export interface StateCore extends State {
+  readonly writability: Writability;
   /** The resource at this moment, `undefined` when it is not there. */
   peek(ref: Ref): RawResource | undefined;
   /** The resources of a kind at this moment, sorted by ID. For selections that an index serves. */
@@ -97,16 +85,18 @@ export interface StateCore extends State {
  * If the store cannot be read, closes the store and rethrows its error.
  */
 export function openState(options: StateOptions & LoadOptions<StateCore>): Promise<StateCore> {
+  const { clock = systemClock, log = silentLogger, onFailure = () => {} } = options;
+  const outage = new WriteOutage(options.store, { clock, log, onFailure });
   return loadState(
-    options,
-    (store, image, epochs) => new Core({ ...options, store }, image, epochs),
+    { ...options, store: outage.store },
+    (store, image, epochs) => new Core({ ...options, store }, image, epochs, outage),
   );
 }
 
 /** Creates a state synchronously, for an empty store. Several states may share the resources. */
 export function createState(options: StateOptions, resources: Iterable<RawResource>): StateCore {
   const epoch: Epoch = { cookie: newCookie(), startRevision: 0 };
-  const core = new Core(options, { revision: 0, kinds: [] }, [epoch]);
+  const core = new Core(options, { revision: 0, kinds: [] }, [epoch], ALWAYS_WRITABLE);
   for (const resource of resources) core.restore(resource);
   return core;
 }
@@ -126,6 +116,7 @@ class Core implements StateCore {
     options: StateOptions,
     image: Pick<StoreImage, "revision" | "kinds">,
     epochs: readonly Epoch[],
+    readonly writability: Writability,
   ) {
     this.#store = options.store;
     this.#now = createStamp(options.clock ?? systemClock);
@@ -236,6 +227,7 @@ class Core implements StateCore {
         table,
         ref.id,
         (stored) => decideCreate(stored, draft, options, now),
+        options.isDeferrable,
       );
       if (!(created instanceof Promise)) return stored(created, ref);
       return created.then((resource) => stored(resource, ref), refuse);
@@ -252,6 +244,7 @@ class Core implements StateCore {
     const ref = draft.metadata;
     const updated = this.#existing(
       ref,
+      options,
       (stored) => decideUpdate(stored, draft, options, this.#now()),
     );
     if (ref.phase === "tearingDown") void this.#removals.track(ref, updated);
@@ -260,24 +253,33 @@ class Core implements StateCore {
   }
 
   async teardown(ref: Ref, options: WriteOptions = {}): Promise<boolean> {
-    const write = this.#existing(ref, (old) => decideTeardown(old, ref, options, this.#now()));
+    const write = this.#existing(
+      ref,
+      options,
+      (old) => decideTeardown(old, ref, options, this.#now()),
+    );
     const marked = await this.#removals.track(ref, write);
     return stored(marked, ref).metadata.finalizers.length === 0;
   }
 
   async destroy(ref: Ref, options: WriteOptions = {}): Promise<void> {
-    const write = this.#existing(ref, (stored) => void decideDestroy(stored, ref, options));
+    const write = this.#existing(
+      ref,
+      options,
+      (stored) => void decideDestroy(stored, ref, options),
+    );
     await this.#removals.track(ref, write);
   }
 
   /** Writes to an existing resource, without creating a table for an unknown kind. */
   #existing(
     ref: Ref,
-    decide: (stored: RawResource | undefined) => RawResource | undefined,
+    { isDeferrable }: WriteOptions,
+    decide: Decide,
   ): RawResource | undefined | Promise<RawResource | undefined> {
     const table = this.#tables.find(ref);
     if (table === undefined) throw notFound(ref);
-    return this.#queue.submit(table, ref.id, decide);
+    return this.#queue.submit(table, ref.id, decide, isDeferrable);
   }
 
   async teardownAndDestroy(

@@ -31,6 +31,8 @@ export interface LoadOptions<S> {
   readonly store: Store;
   readonly clock?: Clock;
   readonly log?: Logger;
+  /** The format that the store writes. A state of it opens even if the store refuses writes. */
+  readonly format?: number;
   readonly early?: EarlyReader<S> | undefined;
 }
 
@@ -42,7 +44,7 @@ interface Loadable {
 
 /** If the store cannot be read, closes the store and rethrows its error. */
 export async function loadState<S>(
-  { store, early, log = silentLogger, clock = systemClock }: LoadOptions<S>,
+  { store, early, format, log = silentLogger, clock = systemClock }: LoadOptions<S>,
   create: (store: Store, image: StoreImage, epochs: readonly Epoch[]) => S & Loadable,
 ): Promise<S> {
   const start = clock.nowMs();
@@ -70,7 +72,9 @@ export async function loadState<S>(
     }
     state.limitTo(undefined);
     if (!store.immediate) {
-      await store.commit({ changes: [], revision: image.revision, epochs });
+      // A new state and a new format must be stored before anything relies on them.
+      const isDeferrable = image.revision > 0 && image.format === format;
+      await store.commit({ changes: [], revision: image.revision, epochs, isDeferrable });
       log.info("state loaded", { count, durationMs: clock.nowMs() - start });
     }
     loaded.resolve();

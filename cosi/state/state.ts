@@ -15,6 +15,7 @@ import type { Slab } from "../../base/slab.ts";
 import type { Kind, Metadata, Phase, Ref } from "../resource.ts";
 import type { LabelQuery } from "./label_query.ts";
 import type { RawResource } from "./raw_resource.ts";
+import type { Writability } from "./write_outage.ts";
 
 /** Selects resources of a kind. */
 export interface Selection {
@@ -70,6 +71,11 @@ export interface WriteOptions {
   /** The slab to allocate a new resource in, for many resources with a similar lifetime. */
   readonly slab?: Slab;
   readonly owner?: string;
+  /**
+   * While the store refuses writes, the change takes effect in memory and is stored later. Only for
+   * changes that the server observes or derives again after a crash. Not available over gRPC.
+   */
+  readonly isDeferrable?: boolean;
 }
 
 /** Options of an update. */
@@ -86,6 +92,8 @@ export interface UpdateOptions extends WriteOptions {
 
 /** Reads, writes and watches resources. */
 export interface State {
+  /** Only the state of the server's own process has it. */
+  readonly writability?: Writability;
   get(ref: Ref): Promise<RawResource>;
   /** Sorted by ID in byte order; empty for a kind that does not exist. */
   list(kind: Kind, selection?: Selection): Promise<readonly RawResource[]>;

@@ -33,6 +33,16 @@ export interface StoreBatch {
   readonly format?: number;
   /** Records that all records are now encrypted with the current key. */
   readonly keyRotated?: boolean;
+  /** If the store refuses the batch, `write_outage.ts` stores it later. */
+  readonly isDeferrable?: boolean;
+}
+
+/** The default size limits of one batch, which keep each commit short. */
+export const BATCH_LIMITS = { changes: 1024, bytes: 4 << 20 };
+
+/** By how much a change alters the number of stored resources. It may delete one never stored. */
+export function countDelta(exists: boolean, remains: boolean): number {
+  return Number(remains) - Number(exists);
 }
 
 /** The content of a store at startup. */

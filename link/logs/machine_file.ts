@@ -7,8 +7,8 @@
  * @module
  */
 
-import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { CodedError } from "../../base/errors.ts";
+import { LogDatabase } from "../../base/log_database.ts";
 
 /** A stored line. */
 export interface StoredLine {
@@ -61,10 +61,20 @@ export interface MachineFile {
   readUsage(key: string): Uint8Array | undefined;
   putUsage(key: string, record: Uint8Array): void;
   removeUsageExcept(keys: readonly string[]): void;
+  /** The size of the file. */
+  sizeBytes(): number;
+  /**
+   * Deletes about this many bytes of the oldest records and returns their space to the disk. Throws
+   * if the disk is too full for that, or the file cannot shrink. Returns the number deleted.
+   */
+  shrink(bytes: number): number;
+  /** Deletes everything, also on a full disk. Returns the number of records deleted. */
+  clear(): number;
   close(): void;
 }
 
 const SCHEMA = `
+  PRAGMA auto_vacuum = INCREMENTAL;
   PRAGMA journal_mode = WAL;
   PRAGMA synchronous = NORMAL;
   CREATE TABLE IF NOT EXISTS records (
@@ -100,25 +110,11 @@ const STEP = 100;
 
 /** Opens the database. A missing file is created, readable only by its owner. */
 export function openMachineFile(path: string): MachineFile {
-  return new SqliteMachineFile(openDatabase(path));
-}
-
-function openDatabase(path: string): DatabaseSync {
-  try {
-    if (path !== ":memory:") {
-      // SQLite creates its WAL and shared-memory files with the mode of the main file.
-      Deno.openSync(path, { append: true, create: true, mode: 0o600 }).close();
-    }
-    const database = new DatabaseSync(path);
-    database.exec(SCHEMA);
-    return database;
-  } catch (cause) {
-    throw new CodedError(
-      "unavailable",
-      `Cannot open machine store "${path}": check machineStore.path and its permissions (this database holds machine logs and events)`,
-      { cause },
-    );
-  }
+  const advice =
+    "check machineStore.path and its permissions (this database holds machine logs and events)";
+  return new SqliteMachineFile(
+    new LogDatabase({ path, schema: SCHEMA, name: "machine store", advice }),
+  );
 }
 
 interface SizedRow {
@@ -128,74 +124,98 @@ interface SizedRow {
 }
 
 class SqliteMachineFile implements MachineFile {
-  readonly #database: DatabaseSync;
-  readonly #statements = new Map<string, StatementSync>();
-  #totalBytes: number;
-  /** The total size before the open transaction; `undefined` without one. */
-  #committedBytes: number | undefined;
+  readonly #database: LogDatabase;
+  #knownBytes: number | undefined;
+  #isInTransaction = false;
   /**
    * The new sizes of the machines that the open transaction changed; written just before the
    * commit.
    */
   readonly #sizes = new Map<string, number>();
 
-  constructor(database: DatabaseSync) {
+  constructor(database: LogDatabase) {
     this.#database = database;
-    const sum = this.#prepare("SELECT COALESCE(SUM(bytes), 0) AS bytes FROM sizes").get();
-    this.#totalBytes = Number(sum?.bytes ?? 0);
   }
 
-  #prepare(sql: string): StatementSync {
-    const known = this.#statements.get(sql) ?? this.#database.prepare(sql);
-    this.#statements.set(sql, known);
-    return known;
+  get #totalBytes(): number {
+    return this.#knownBytes ??= this.#database.number("SELECT SUM(bytes) FROM sizes") ?? 0;
   }
 
   atomically<T>(work: () => T): T {
     return this.uncommitted(() => {
       const result = work();
-      const put = this.#prepare(
+      const put = this.#database.prepare(
         "INSERT INTO sizes VALUES (?, ?) ON CONFLICT (machine) DO UPDATE SET bytes = excluded.bytes",
       );
       for (const [machine, bytes] of this.#sizes) put.run(machine, bytes);
       this.#database.exec("COMMIT");
-      this.#committedBytes = undefined;
+      this.#isInTransaction = false;
       this.#sizes.clear();
       return result;
     });
   }
 
   uncommitted<T>(work: () => T): T {
-    if (this.#committedBytes === undefined) this.#database.exec("BEGIN");
-    const before = this.#committedBytes ??= this.#totalBytes;
+    if (!this.#isInTransaction) this.#database.begin();
+    this.#isInTransaction = true;
     try {
       return work();
     } catch (error) {
-      this.#totalBytes = before;
-      this.#committedBytes = undefined;
-      this.#sizes.clear();
-      // SQLite has already rolled back after some errors, such as a full disk.
-      if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
+      this.#discard();
       throw error;
     }
   }
 
+  #discard(): void {
+    this.#knownBytes = undefined;
+    this.#isInTransaction = false;
+    this.#sizes.clear();
+    this.#database.rollBack();
+  }
+
+  sizeBytes(): number {
+    const of = (name: string): number => this.#database.number(`PRAGMA ${name}`) ?? 0;
+    return of("page_count") * of("page_size");
+  }
+
+  shrink(bytes: number): number {
+    if (this.#database.number("PRAGMA auto_vacuum") === 0) {
+      throw new CodedError("failedPrecondition", "The file of an earlier release cannot shrink");
+    }
+    const removed = this.atomically(() => this.trim(Math.max(0, this.#totalBytes - bytes)));
+    // Each step of this statement frees one page, so `all` runs it to completion.
+    this.#database.prepare("PRAGMA incremental_vacuum").all();
+    this.#database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").all();
+    return removed;
+  }
+
+  clear(): number {
+    this.#discard();
+    const count = this.#database.number("SELECT COUNT(*) FROM records") ?? 0;
+    const last = this.#database.number("SELECT seq FROM sqlite_sequence") ?? 0;
+    this.#database.recreate();
+    // Readers page by number, and the counter shows that the server has had machines.
+    this.#database.prepare("INSERT INTO sqlite_sequence VALUES ('records', ?)").run(last);
+    return count;
+  }
+
   readUsage(key: string): Uint8Array | undefined {
-    const record = this.#prepare("SELECT record FROM usage WHERE key = ?").get(key)?.record;
+    const record = this.#database.prepare("SELECT record FROM usage WHERE key = ?").get(key)
+      ?.record;
     return record instanceof Uint8Array ? record : undefined;
   }
 
   putUsage(key: string, record: Uint8Array): void {
-    this.#prepare("INSERT OR REPLACE INTO usage VALUES (?, ?)").run(key, record);
+    this.#database.prepare("INSERT OR REPLACE INTO usage VALUES (?, ?)").run(key, record);
   }
 
   removeUsageExcept(keys: readonly string[]): void {
-    this.#prepare("DELETE FROM usage WHERE key NOT IN (SELECT value FROM json_each(?))")
+    this.#database.prepare("DELETE FROM usage WHERE key NOT IN (SELECT value FROM json_each(?))")
       .run(JSON.stringify(keys));
   }
 
   hasEvent(machine: string, id: string): boolean {
-    return this.#prepare(
+    return this.#database.prepare(
       "SELECT 1 FROM records WHERE machine = ? AND kind = ? AND record_key = ?",
     ).get(machine, EVENT, id) !== undefined;
   }
@@ -222,7 +242,7 @@ class SqliteMachineFile implements MachineFile {
     typeUrl: string | null,
     record: Uint8Array,
   ): boolean {
-    const { changes } = this.#prepare(
+    const { changes } = this.#database.prepare(
       "INSERT OR IGNORE INTO records (machine, received_ms, kind, record_key, type_url, record) " +
         "VALUES (?, ?, ?, ?, ?, ?)",
     ).run(machine, nowMs, kind, key, typeUrl, record);
@@ -233,7 +253,7 @@ class SqliteMachineFile implements MachineFile {
 
   #resize(machine: string, bytes: number): void {
     this.#sizes.set(machine, this.#sizeOf(machine) + bytes);
-    this.#totalBytes += bytes;
+    this.#knownBytes = this.#totalBytes + bytes;
   }
 
   trim(maximumBytes: number, machine?: string): number {
@@ -255,26 +275,26 @@ class SqliteMachineFile implements MachineFile {
   #sizeOf(machine: string): number {
     const known = this.#sizes.get(machine);
     if (known !== undefined) return known;
-    const row = this.#prepare("SELECT bytes FROM sizes WHERE machine = ?").get(machine);
+    const row = this.#database.prepare("SELECT bytes FROM sizes WHERE machine = ?").get(machine);
     return Number(row?.bytes ?? 0);
   }
 
   #oldest(machine: string | undefined): readonly SizedRow[] {
     const rows = machine === undefined
-      ? this.#prepare(`${SELECT_SIZED} ORDER BY number LIMIT ${STEP}`).all()
-      : this.#prepare(
+      ? this.#database.prepare(`${SELECT_SIZED} ORDER BY number LIMIT ${STEP}`).all()
+      : this.#database.prepare(
         `${SELECT_SIZED} WHERE machine = ? ORDER BY number LIMIT ${STEP}`,
       ).all(machine);
     return rows as unknown as readonly SizedRow[];
   }
 
   #remove({ number, machine, bytes }: SizedRow): void {
-    this.#prepare("DELETE FROM records WHERE number = ?").run(number);
+    this.#database.prepare("DELETE FROM records WHERE number = ?").run(number);
     this.#resize(machine, -bytes);
   }
 
   removeOlderThan(timeMs: number, limit: number): number {
-    const rows = this.#prepare(
+    const rows = this.#database.prepare(
       `${SELECT_SIZED} WHERE received_ms < ? ORDER BY received_ms LIMIT ?`,
     ).all(timeMs, limit) as unknown as readonly SizedRow[];
     rows.forEach((row) => this.#remove(row));
@@ -283,28 +303,28 @@ class SqliteMachineFile implements MachineFile {
 
   numberBeforeTail(machine: string, count: number): number {
     if (count < 0) return 0;
-    const row = this.#prepare(
+    const row = this.#database.prepare(
       "SELECT number FROM records WHERE machine = ? AND kind = ? ORDER BY number DESC LIMIT 1 OFFSET ?",
     ).get(machine, LINE, count);
     return Number(row?.number ?? 0);
   }
 
   lastNumber(machine: string): number {
-    const row = this.#prepare(
+    const row = this.#database.prepare(
       "SELECT MAX(number) AS number FROM records WHERE machine = ? AND kind = ?",
     ).get(machine, LINE);
     return Number(row?.number ?? 0);
   }
 
   readLines(machine: string, after: number, upTo: number, count: number): readonly StoredLine[] {
-    return this.#prepare(
+    return this.#database.prepare(
       "SELECT number, received_ms AS receivedMs, record FROM records " +
         "WHERE machine = ? AND kind = ? AND number > ? AND number <= ? ORDER BY number LIMIT ?",
     ).all(machine, LINE, after, upTo, count) as unknown as readonly StoredLine[];
   }
 
   readEvents(machine: string, count: number): readonly StoredEvent[] {
-    return this.#prepare(
+    return this.#database.prepare(
       "SELECT number, received_ms AS receivedMs, type_url AS typeUrl, record FROM records " +
         "WHERE machine = ? AND kind = ? ORDER BY number DESC LIMIT ?",
     ).all(machine, EVENT, count) as unknown as readonly StoredEvent[];
@@ -312,7 +332,7 @@ class SqliteMachineFile implements MachineFile {
 
   close(): void {
     try {
-      if (this.#committedBytes !== undefined) this.atomically(() => {});
+      if (this.#isInTransaction) this.atomically(() => {});
     } finally {
       this.#database.close();
     }

@@ -4,7 +4,7 @@
  * Stores machine events and kernel logs in a SQLite file that is separate from the state store.
  *
  * Retention is limited by age, size per machine and total size. The oldest records are deleted
- * first.
+ * first. Records that the disk has no room for are dropped, and still reach readers that follow.
  *
  * @module
  */
@@ -17,9 +17,12 @@ import { createLineFeeds, type LogLine } from "./line_feeds.ts";
 import { openMachineFile } from "./machine_file.ts";
 import { createRecordCipher } from "./record_cipher.ts";
 import { sharedTransactions } from "./transactions.ts";
+import { createSpaceKeeper } from "./space_keeper.ts";
+import type { Expendable } from "../../base/disk.ts";
+import type { Logger } from "../../base/log.ts";
 
 /** Why a record was removed. */
-export type RemovalCause = "age" | "machineSize" | "totalSize";
+export type RemovalCause = "age" | "machineSize" | "totalSize" | "diskSpace";
 
 export interface MachineStoreOptions {
   /** Called when a new event of a machine can be read. */
@@ -37,7 +40,8 @@ export interface MachineStoreOptions {
   /** Previous keys, used only to decrypt older records. */
   readonly previous?: readonly Secret<Uint8Array>[] | undefined;
   readonly clock: Clock;
-  /** Called with the number of deleted records. */
+  readonly log?: Logger;
+  /** Called with the number of records that were deleted, or dropped for lack of space. */
   readonly onRemoved: (cause: RemovalCause, count: number) => void;
 }
 
@@ -58,7 +62,7 @@ export interface UsageRecords {
 }
 
 /** The store for machine events and kernel logs. */
-export interface MachineStore {
+export interface MachineStore extends Expendable {
   readonly usage: UsageRecords;
   hasEvent(machine: string, id: string): Promise<boolean>;
   /** Stores an event, unless the machine has already sent one with the same ID. */
@@ -110,7 +114,9 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
     const ofAll = file.trim(options.bytesInTotal);
     if (ofAll > 0) onRemoved("totalSize", ofAll);
   };
+  const space = createSpaceKeeper(file, { ...options, closing: closing.signal });
   return {
+    giveWay: space.giveWay,
     usage: {
       read(key) {
         const record = file.readUsage(key);
@@ -119,28 +125,33 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
       put: (key, content) => file.atomically(() => file.putUsage(key, cipher.seal(content))),
       removeExcept: (keys) => file.atomically(() => file.removeUsageExcept(keys)),
     },
-    hasEvent: (machine, id) => Promise.try(() => file.hasEvent(machine, id)),
-    putEvent: (machine, id, typeUrl, value) =>
-      write(() => {
-        const record = cipher.seal(value);
-        if (!file.insertEvent(machine, latestMs(clock), id, typeUrl, record)) return;
-        trim(machine);
-        return () => options.onEvent?.(machine);
-      }, { records: 1, mayWait: false }),
-    putLogLines: (machine, lines, boot = "") =>
-      write(() => {
-        const receivedMs = latestMs(clock);
-        const fresh = lines.filter((line) =>
-          file.insertLine(
-            machine,
-            receivedMs,
-            lineKey(line, boot),
-            cipher.seal(encoder.encode(line)),
-          )
-        );
-        if (fresh.length > 0) trim(machine);
-        return () => fresh.forEach((text) => feeds.offer(machine, { text, receivedMs }));
-      }, { records: lines.length, mayWait: true }),
+    hasEvent: (machine, id) => Promise.try(() => file.hasEvent(machine, id)).catch(() => false),
+    putEvent: async (machine, id, typeUrl, value) =>
+      void await space.unlessFull(1, () =>
+        write(() => {
+          const record = cipher.seal(value);
+          if (!file.insertEvent(machine, latestMs(clock), id, typeUrl, record)) return;
+          trim(machine);
+          return () => options.onEvent?.(machine);
+        }, { records: 1, mayWait: false })),
+    putLogLines: async (machine, lines, boot = "") => {
+      const isStored = await space.unlessFull(lines.length, () =>
+        write(() => {
+          const receivedMs = latestMs(clock);
+          const fresh = lines.filter((line) =>
+            file.insertLine(
+              machine,
+              receivedMs,
+              lineKey(line, boot),
+              cipher.seal(encoder.encode(line)),
+            )
+          );
+          if (fresh.length > 0) trim(machine);
+          return () => fresh.forEach((text) => feeds.offer(machine, { text, receivedMs }));
+        }, { records: lines.length, mayWait: true }));
+      if (isStored) return;
+      for (const text of lines) feeds.offer(machine, { text, receivedMs: latestMs(clock) });
+    },
     readLog: async function* (machine, { tailLines, follow, signal }) {
       // Subscribe first, so that a line that arrives while the file is read is not missed.
       using feed = follow ? feeds.open(machine) : undefined;
@@ -162,7 +173,7 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
       })).reverse(),
     expire: async () => {
       const timeMs = earliestMs(clock) - retentionMs;
-      while (!closing.signal.aborted) {
+      while (!closing.signal.aborted && space.isStoring()) {
         const count = file.atomically(() => file.removeOlderThan(timeMs, EXPIRE_RECORDS));
         if (count > 0) onRemoved("age", count);
         if (count < EXPIRE_RECORDS) return;
@@ -172,7 +183,11 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
     },
     close: () => {
       closing.abort();
-      file.close();
+      try {
+        file.close();
+      } catch (error) {
+        options.log?.warn("last machine logs not stored", { error });
+      }
     },
   };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { codeOf } from "../../base/errors.ts";
 import { Secret } from "../../base/redact.ts";
@@ -276,21 +276,55 @@ Deno.test("lines are read at once, and committed by time, count, an event or clo
   strictEqual(disk.prepare(sizes).get()?.gap, 0);
 });
 
-Deno.test("after a delayed commit has failed, the next writer gets the error", async () => {
+Deno.test("after a delayed commit has failed, lines are dropped for a while, and then stored", async () => {
   using cleanup = new DisposableStack();
   const folder = Deno.makeTempDirSync();
   cleanup.defer(() => Deno.removeSync(folder, { recursive: true }));
   const path = `${folder}/machines.sqlite`;
+  let nowMs = 0;
   const timers: (() => void)[] = [];
   const sleep = () => new Promise<void>((end) => timers.push(end));
-  const { store } = cleanup.use(openFixture({ path, clock: { nowMs: () => 0, sleep } }));
+  const { store } = cleanup.use(openFixture({ path, clock: { nowMs: () => nowMs, sleep } }));
   const disk = cleanup.adopt(new DatabaseSync(path), (database) => database.close());
   disk.exec("CREATE TRIGGER t BEFORE INSERT ON sizes BEGIN SELECT RAISE(ROLLBACK, 'full'); END");
 
   await store.putLogLines("m", ["lost"]);
   timers.pop()?.();
-  await rejects(store.putLogLines("m", ["retried"]), /full/);
+  await store.putLogLines("m", ["refused"]);
   disk.exec("DROP TRIGGER t");
-  await store.putLogLines("m", ["retried"]);
-  deepStrictEqual(await linesOf(store, "m"), ["retried"]);
+  await store.putLogLines("m", ["not tried"]);
+  nowMs += 5_000;
+  await store.putLogLines("m", ["stored"]);
+  deepStrictEqual(await linesOf(store, "m"), ["stored"]);
 });
+
+for (const canShrink of [true, false]) {
+  Deno.test(`a file that ${canShrink ? "can" : "cannot"} shrink gives up disk space`, async () => {
+    using cleanup = new DisposableStack();
+    const folder = Deno.makeTempDirSync();
+    cleanup.defer(() => Deno.removeSync(folder, { recursive: true }));
+    const path = `${folder}/machines.sqlite`;
+    if (!canShrink) {
+      cleanup.adopt(new DatabaseSync(path), (old) => old.isOpen && old.close())
+        .exec("CREATE TABLE earlier (release)");
+    }
+    const limits = { bytesPerMachine: 1 << 30, bytesInTotal: 1 << 30 };
+    const { store } = cleanup.use(openFixture({ path, ...limits }));
+    const size = () =>
+      [...Deno.readDirSync(folder)].reduce(
+        (n, { name }) => n + Deno.statSync(`${folder}/${name}`).size,
+        0,
+      );
+    const lines = Array.from({ length: 4_000 }, (_, index) => String(index).padEnd(1_000));
+    await store.putLogLines("m", lines);
+    const before = size();
+    await store.giveWay(1 << 20);
+    ok(size() <= before - (1 << 20));
+    await store.putLogLines("m", ["dropped"]);
+    await store.giveWay(0);
+    await store.putLogLines("m", ["new"]);
+    const kept = await linesOf(store, "m");
+    strictEqual(kept.length > 2_000, canShrink);
+    deepStrictEqual(kept, [...lines, "new"].slice(-kept.length));
+  });
+}

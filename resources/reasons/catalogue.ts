@@ -24,6 +24,7 @@ import { RolloutReason } from "./rollout.ts";
 import { GitSourceReason } from "./git_sources.ts";
 import { StagedUpgradeReason } from "./staged_upgrade.ts";
 import { UpgradeReason } from "./upgrade.ts";
+import { StorageReason } from "./storage.ts";
 
 /** The reasons of one topic. */
 export interface ReasonArea {
@@ -52,6 +53,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Infrastructure providers", ProviderReason),
   area("Git sources", GitSourceReason),
   area("Findings of the doctor", DoctorReason),
+  area("Storage of the server", StorageReason),
   area("Any resource", ResourceReason),
   area("Any controller", EngineReason),
 ];

@@ -4,7 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { BackendStatusSpecSchema } from "../../proto/gen/batuta/status_pb.ts";
 import { OF_SERVER } from "../permissions.ts";
 
-/** The health of the state store; the ID is `backend`. */
+/** The health of the state store and the server's disks; the ID is `backend`. */
 export const BackendStatus = defineResource({
   type: "BackendStatuses.batuta.altlinux.org",
   namespace: "ephemeral",

@@ -23,6 +23,7 @@ import {
   createCa,
   issueCertificate,
 } from "../../talos/config/secrets/pki.ts";
+import { unlessDiskRefuses } from "../../base/disk.ts";
 
 const DAY_MS = 86_400_000;
 // Browsers refuse certificates that live much longer.
@@ -49,7 +50,7 @@ export async function ensureOwnCertificate(
   // The clock of a client may be behind.
   const notBeforeMs = nowMs - DAY_MS;
   try {
-    await makePrivateDirectory(directory);
+    await makePrivateDirectory(directory).catch(unlessDiskRefuses);
     const ca = await openCa(join(directory, "ca"), caValidity);
     // An unreadable certificate is reissued, like a missing one.
     const present = await readPair(server).catch(() => undefined);
@@ -63,7 +64,11 @@ export async function ensureOwnCertificate(
         notBeforeMs,
         lifetimeMs: LIFETIME_MS,
       });
-      await writePair(server, issued);
+      await writePair(server, issued).catch((error) => {
+        // A renewal is due half a year early, so it can wait for the disk.
+        if (present === undefined || !isGood(present, ca, hosts, nowMs, 0)) throw error;
+        unlessDiskRefuses(error);
+      });
     }
     return { certificate: `${server}.pem`, key: `${server}.key`, caPem: ca.crt };
   } catch (cause) {
@@ -98,10 +103,11 @@ function isGood(
   ca: CertificateAndKey,
   hosts: readonly string[],
   nowMs: number,
+  leftMs = LIFETIME_MS / 2,
 ): boolean {
   const leaf = new X509Certificate(crt);
   return leaf.verify(new X509Certificate(ca.crt).publicKey) &&
-    Date.parse(leaf.validFrom) <= nowMs && Date.parse(leaf.validTo) - nowMs > LIFETIME_MS / 2 &&
+    Date.parse(leaf.validFrom) <= nowMs && Date.parse(leaf.validTo) - nowMs > leftMs &&
     hosts.every((host) => isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host));
 }
 
@@ -117,8 +123,8 @@ async function readPair(stem: string): Promise<CertificateAndKey> {
 
 /** Writes the key first, so that the certificate file implies a complete pair. */
 async function writePair(stem: string, { crt, key }: CertificateAndKey): Promise<void> {
-  for (const [path, text] of [[`${stem}.key`, key], [`${stem}.pem`, crt]] as const) {
-    await Deno.writeTextFile(`${path}.part`, text, { mode: 0o600 });
-    await Deno.rename(`${path}.part`, path);
-  }
+  const files = [[`${stem}.key`, key], [`${stem}.pem`, crt]] as const;
+  // A disk that fills between the two must not leave a new key beside the old certificate.
+  for (const [path, text] of files) await Deno.writeTextFile(`${path}.part`, text, { mode: 0o600 });
+  for (const [path] of files) await Deno.rename(`${path}.part`, path);
 }

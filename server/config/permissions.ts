@@ -29,7 +29,7 @@ export interface ServerPermissions {
   readonly run: string[];
   /** `true` allows every host. */
   readonly net: string[] | true;
-  readonly sys: ["hostname"];
+  readonly sys: ["hostname", "statfs"];
   /** Needed until the sockets and the network interface are open, and revoked then. */
   readonly ffi: boolean;
 }
@@ -77,7 +77,7 @@ export function serverPermissionsOf(config: Config, host: PermissionHost): Serve
         ...hasChild ? ["127.0.0.1"] : [],
         ...allowedHosts,
       ]),
-    sys: ["hostname"],
+    sys: ["hostname", "statfs"],
     ffi: config.wireguard.enabled || allowedHosts !== undefined && config.ntp.enabled,
   };
 }

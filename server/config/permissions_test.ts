@@ -27,7 +27,7 @@ Deno.test("a default server uses one directory and one variable, and runs nothin
     env: ["KEY", ...RUNTIME_VARIABLES].sort(),
     run: [],
     net: true,
-    sys: ["hostname"],
+    sys: ["hostname", "statfs"],
     ffi: true,
   });
 });

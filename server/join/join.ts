@@ -49,11 +49,12 @@ import { isRevoked } from "./revocations.ts";
 import { createTokenUses, type TokenUses } from "./token_uses.ts";
 import { type AdmissionQueue, createAdmissionQueue } from "./admission_queue.ts";
 import { isWipedBy } from "./provided.ts";
+import { deferring, isWriteRefused } from "../../cosi/state/write_outage.ts";
 
 /** Counts decisions, without tokens or machine IDs. */
 export interface AdmissionMetrics {
   countAdmission(verdict: AdmissionVerdict): void;
-  countRefusal(reason: RefusalReason | "rate"): void;
+  countRefusal(reason: RefusalReason | "rate" | "readOnly"): void;
   countPersistenceMark(): void;
 }
 
@@ -125,7 +126,7 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
       await takeFully(request);
     } catch (error) {
       // A refusal is already published as a resource, so it is not logged here.
-      if (codeOf(error) === "permissionDenied") return;
+      if (codeOf(error) === "permissionDenied" || isWriteRefused(error)) return;
       log.warn("machine not admitted", { machine: request.machineId, error });
     }
   };
@@ -152,7 +153,12 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
           "Cannot join: too many requests, try later (the server limits join requests per address and per machine)",
         );
       }
-      const outcome = await takeFully(request);
+      const outcome = await takeFully(request).catch((error) => {
+        if (!isWriteRefused(error)) throw error;
+        metrics.countRefusal("readOnly");
+        const why = "while it cannot write its state, it admits only machines with a node token";
+        throw new CodedError("unavailable", `Cannot join: the server refuses for now: ${why}`);
+      });
       if (outcome.kind === "ask" || outcome.kind === "refused") {
         throw new CodedError(
           "unavailable",
@@ -252,10 +258,12 @@ async function admit(
     const address = addressFor(request.overGrpc, before, options);
     const lastEndpoint = await quarantine.endpointOf(publicKey);
     const record = { request, verdict, admission, link, address, lastEndpoint };
+    // Such a machine is admitted while the store refuses writes: after a crash it proves itself again.
+    const isProved = admission.verdict === "nodeToken" || admission.verdict === "sameKey";
     const isReadmission = (admission.verdict === "new" || admission.verdict === "readmitted") &&
       hasReadmission(state, machineId, options.clock.nowMs());
     try {
-      await writeLink(record, options);
+      await writeLink(record, isProved ? { ...options, state: deferring(state) } : options);
       if (isReadmission) options.audit(request.remoteAddress, readmissionEvent(record, visit));
       return { kind: "admitted", address, verdict: admission.verdict };
     } catch (error) {

@@ -8,6 +8,7 @@ import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { type Context, startReconcilers } from "./context.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 const RECORD_EVERY_MS = 1_000;
 const PRUNE_EVERY_MS = 600_000;
@@ -15,6 +16,7 @@ const PRUNE_EVERY_MS = 600_000;
 /** Starts account maintenance. */
 export function startAccess(context: Context, authorizer: Authorizer, state: StateCore): void {
   const { clock } = context;
+  const uses = deferring(state);
   const recordEveryMs = authorizer.mode === "accounts" ? RECORD_EVERY_MS : PRUNE_EVERY_MS;
   startReconcilers(
     context,
@@ -26,7 +28,7 @@ export function startAccess(context: Context, authorizer: Authorizer, state: Sta
     ),
     periodic("access.LastUse", recordEveryMs, async () => {
       for (const principal of authorizer.takeSeen()) {
-        await recordUse(state, principal, clock.nowMs());
+        await recordUse(uses, principal, clock.nowMs());
       }
     }),
   );

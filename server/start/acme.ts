@@ -8,6 +8,7 @@
  */
 
 import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { checkTlsServer } from "../../rpc/stream/tls.ts";
@@ -16,6 +17,7 @@ import { acmeNamesOf, apiDirectoryOf } from "../config/api_url.ts";
 import type { Config } from "../config/parse_config.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, inBackground } from "./context.ts";
+import { unlessDiskRefuses } from "../../base/disk.ts";
 
 /** The paths of the certificate and key files. */
 export function acmeFilesOf(config: Config): { certificate: string; key: string } {
@@ -25,11 +27,15 @@ export function acmeFilesOf(config: Config): { certificate: string; key: string 
 
 /** Synchronous, so that no listener reads between the two files. */
 function writeCopy(config: Config, issued: Issued): void {
-  for (const part of ["key", "certificate"] as const) {
-    const path = acmeFilesOf(config)[part];
-    Deno.writeTextFileSync(`${path}.part`, issued[part], { mode: 0o600 });
-    Deno.renameSync(`${path}.part`, path);
+  const [paths, parts] = [acmeFilesOf(config), ["key", "certificate"] as const];
+  const isCopied = (part: keyof Issued): boolean =>
+    existsSync(paths[part]) && Deno.readTextFileSync(paths[part]) === issued[part];
+  if (parts.every(isCopied)) return;
+  // A disk that fills between the two must not leave a new key beside the old certificate.
+  for (const part of parts) {
+    Deno.writeTextFileSync(`${paths[part]}.part`, issued[part], { mode: 0o600 });
   }
+  for (const part of parts) Deno.renameSync(`${paths[part]}.part`, paths[part]);
 }
 
 function readFiles({ certificate, key }: Issued): Issued {
@@ -49,7 +55,12 @@ export function ensureAcmeFiles(config: Config, temporary: Issued): void {
 /** Serves the state's certificate, which is newer than this host's copy after a failover. */
 export function installStoredAcme(context: Context, state: StateCore): void {
   const issued = context.config.acme.enabled ? findIssued(state) : undefined;
-  if (issued !== undefined) install(context, issued);
+  try {
+    if (issued !== undefined) install(context, issued);
+  } catch (error) {
+    unlessDiskRefuses(error);
+    context.log.warn("tls certificate not installed; the previous one stays in use", { error });
+  }
 }
 
 function install({ config, tlsListeners }: Context, issued: Issued): void {

@@ -15,7 +15,7 @@ import {
   restoreCheckReconciler,
 } from "../restore/restore_checks.ts";
 import { applyRevocations } from "../restore/revocations.ts";
-import { type Context, startReconcilers } from "./context.ts";
+import { type Context, startReconcilers, untilStored } from "./context.ts";
 import { stateFileOf } from "./store.ts";
 
 /** Whether "batuta state restore" has left work for this start. */
@@ -57,7 +57,7 @@ export async function checkRestoredState(
           "or deleted after the backup",
       });
     }
-    await beginRestoreChecks(state, clock.nowMs());
+    await untilStored(context, state, () => beginRestoreChecks(state, clock.nowMs()));
     if (isMarked) await Deno.remove(marker);
   }
   startReconcilers(

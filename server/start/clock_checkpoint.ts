@@ -19,22 +19,16 @@ export function resumeClock({ clock }: Pick<Context, "clock">, state: StateCore)
   if (stored !== undefined) clock.resumeFrom(instantMs(stored));
 }
 
-/**
- * Loads the checkpoint at once, and updates it hourly until the server stops.
- *
- * @param isWritable While this is false the checkpoint is written in every round. A server that is
- *   not ready gets no requests, so no other write may show that the store has recovered.
- */
+/** Loads the checkpoint at once, and updates it hourly until the server stops. */
 export async function keepClockCheckpoint(
   { clock, signal }: Pick<Context, "clock" | "signal">,
   state: StateCore,
-  isWritable: () => boolean,
 ): Promise<void> {
   resumeClock({ clock }, state);
   let writtenMs = clock.confirmedMs();
   while (!signal.aborted) {
     const confirmedMs = clock.confirmedMs();
-    if (Math.abs(confirmedMs - writtenMs) >= CONFIRM_MS || !isWritable()) {
+    if (Math.abs(confirmedMs - writtenMs) >= CONFIRM_MS) {
       const spec = { time: timestampFromMs(confirmedMs) };
       // The store's health reports a failure, and the next round tries again.
       await putResource(state, ClockCheckpoint, { id: ID, spec })

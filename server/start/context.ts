@@ -25,6 +25,9 @@ import type { Decompressor } from "../api/compression/dictionary.ts";
 import type { Config } from "../config/parse_config.ts";
 import type { UiSource } from "../ui/files.ts";
 import type { Announcements } from "../view/announcement_feed.ts";
+import type { Expendable } from "../../base/disk.ts";
+import { CodedError } from "../../base/errors.ts";
+import { isWriteRefused } from "../../cosi/state/write_outage.ts";
 
 /** The shared dependencies of one server's components. */
 export interface Context {
@@ -43,8 +46,10 @@ export interface Context {
   /** The system clock with its bounds: for everything that deletes by age or issues certificates. */
   readonly clock: GuardedClock;
   readonly announcements: Announcements;
-  /** Each returns why the server is not ready, if it is not. */
-  readonly readinessChecks: (() => string | undefined)[];
+  /** Each may return a warning for `/readyz`. */
+  readonly readinessNotes: (() => string | undefined)[];
+  /** The data that gives way on a full disk, in this order, each with its directory. */
+  readonly expendable: (readonly [directory: string, data: Expendable])[];
   /** The listeners that read their certificates from files. */
   readonly tlsListeners: Pick<TlsListener, "port" | "certFile" | "reload">[];
   /** Aborts when the server stops. */
@@ -90,4 +95,27 @@ export function startReconcilers(
 /** Runs a background task. If it fails, the server exits so that its supervisor restarts it. */
 export function inBackground({ fail, signal }: Context, work: Promise<unknown>): void {
   work.catch((error) => signal.aborted || fail(error));
+}
+
+/**
+ * Runs an idempotent step of the start whose writes must be durable. While the store refuses them,
+ * the start waits, and what already runs keeps serving.
+ */
+export async function untilStored<T>(
+  { log, signal }: Pick<Context, "log" | "signal">,
+  state: State,
+  step: () => Promise<T>,
+): Promise<T> {
+  while (true) {
+    try {
+      return await step();
+    } catch (error) {
+      if (!isWriteRefused(error)) throw error;
+      log.warn("start waits until the state store accepts writes", { error });
+      const stopped = Promise.withResolvers<void>();
+      signal.addEventListener("abort", () => stopped.resolve(), { once: true });
+      if (!signal.aborted) await Promise.race([state.writability?.whenWritable(), stopped.promise]);
+      if (signal.aborted) throw new CodedError("cancelled", "The start was canceled");
+    }
+  }
 }

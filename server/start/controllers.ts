@@ -53,6 +53,7 @@ import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /**
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the
@@ -193,7 +194,7 @@ export function startControllers(
 function startFactory({ config, offers, log, cleanup }: Context, state: WatchedState["state"]) {
   const factory = connectImageFactory(config.imageFactory);
   const stop = new AbortController();
-  const following = followFactoryVersions(state, offers ?? config, {
+  const following = followFactoryVersions(deferring(state), offers ?? config, {
     factory,
     inspect: (version, signal) => readInstallerVersion(config, version, signal),
     clock: systemClock,

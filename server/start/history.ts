@@ -15,6 +15,7 @@ import { withBackupChecks } from "../services/backups/write_checks.ts";
 import { archivesOf } from "./backups.ts";
 import type { Context } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 const SAVE_EVERY_MS = 2_000;
 
@@ -51,7 +52,7 @@ function openChangeHistory(
   state: StateCore,
 ): ChangeHistory | undefined {
   const { enabled, retention } = config.audit;
-  const book = new ChangeHistory(state, clock, enabled ? retention : 0);
+  const book = new ChangeHistory(deferring(state), clock, enabled ? retention : 0);
   const keep = async (): Promise<void> => {
     while (!signal.aborted) {
       await clock.sleep(SAVE_EVERY_MS, signal);

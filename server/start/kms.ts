@@ -15,7 +15,7 @@ import { clustersNeedingKms } from "../machine_services/kms/dependents.ts";
 import { ensureRootKey } from "../machine_services/kms/keys.ts";
 import { createKmsService } from "../machine_services/kms/service.ts";
 import { findTrustProblem } from "../machine_services/kms/trust.ts";
-import type { Context } from "./context.ts";
+import { type Context, untilStored } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { serveRpcInTunnel } from "./tunnel_services.ts";
 
@@ -45,7 +45,7 @@ export async function startKms(
     refuseLockout(clustersNeedingKms(state, volume), problem);
     log.warn("clusters cannot use disk encryption", { reason: problem });
   }
-  await ensureRootKey(state);
+  await untilStored(context, state, () => ensureRootKey(state));
   await putResource(state, KMSStatus, {
     id: KMS_STATUS_ID,
     spec: { endpoint: KMS_ENDPOINT, problem: problem ?? "", assumeInstallerJoins },

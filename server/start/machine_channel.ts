@@ -7,6 +7,7 @@
  * @module
  */
 
+import { dirname } from "node:path";
 import { systemClock } from "../../base/clock.ts";
 import type { PortRange } from "../../base/port_range.ts";
 import type { Secret } from "../../base/redact.ts";
@@ -43,6 +44,7 @@ import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { optionalTunnelPorts } from "./tunnel_services.ts";
 import type { DiscoveryServices } from "../../talos/discovery.ts";
 import { startDiscovery } from "./discovery.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /** How the server reaches machines. */
 export interface MachineChannel {
@@ -88,7 +90,7 @@ export async function startMachineChannel(
 ): Promise<MachineChannel> {
   const { config, log, observer, telemetry, cleanup, signal } = context;
   const clock = systemClock;
-  const monitor = createLinkMonitor({ state, peers: tunnel.peers, clock });
+  const monitor = createLinkMonitor({ state: deferring(state), peers: tunnel.peers, clock });
   inBackground(context, monitor.run(signal));
   const sessions = createTalosSessions({ net: tunnel.net, log, telemetry });
   cleanup.defer(() => sessions.closeAll());
@@ -105,7 +107,7 @@ export async function startMachineChannel(
   const answers = createLiveness(state, tunnel.net);
   const kinds = CACHED_KINDS;
   const talosCache = createTalosCache({
-    state,
+    state: deferring(state),
     sessions,
     askVersion: readTalosVersion,
     kinds,
@@ -150,9 +152,11 @@ async function openSinks(
   const { config, log, observer, cleanup } = context;
   const store = openStore(context);
   cleanup.defer(() => store.close());
+  const { path } = config.machineStore;
+  if (path !== ":memory:") context.expendable.push([dirname(path), store]);
   const expiryMs = Math.min(config.machineStore.retention / 10, 3_600_000);
   startReconcilers(context, state, periodic("logs.Expiry", expiryMs, () => store.expire()));
-  const reports = createMachineReports(state, store);
+  const reports = createMachineReports(deferring(state), store);
   const events = createRpcServer({
     services: [eventSinkService(reports)],
     // Idle connections are closed early: events come in bursts that are days apart, and machines
@@ -174,7 +178,7 @@ async function openSinks(
   return store;
 }
 
-function openStore({ config, registry, clock, announcements }: Context): MachineStore {
+function openStore({ config, registry, clock, log, announcements }: Context): MachineStore {
   const { path, retention, maximumSizePerMachine, maximumSize, encrypt } = config.machineStore;
   const keys = encrypt ? readStateKeys(config.state.key) : undefined;
   return openMachineStore({
@@ -185,6 +189,7 @@ function openStore({ config, registry, clock, announcements }: Context): Machine
     key: keys?.current,
     previous: keys?.previous,
     clock,
+    log,
     onRemoved: machineStoreMetrics(registry),
     onEvent: (machine) => announcements.announce(`events/${machine}`),
   });

@@ -14,6 +14,7 @@ import { tokenStatusReconciler } from "../join/token_statuses.ts";
 import { adoptMachines } from "../join/token_uses.ts";
 import { seedConnection } from "../seed/seed.ts";
 import { type Context, startReconcilers } from "./context.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /**
  * Starts the tasks. Call it before the controllers start, because they configure each machine with
@@ -21,8 +22,8 @@ import { type Context, startReconcilers } from "./context.ts";
  */
 export async function startMachineTokens(context: Context, state: StateCore): Promise<void> {
   const { config, log } = context;
-  await adoptMachines(state);
+  await adoptMachines(deferring(state));
   const onDefault = (token: string) => seedConnection(state, config, new Secret(token));
   const statuses = tokenStatusReconciler({ state, clock: systemClock, onDefault });
-  startReconcilers(context, state, statuses, revocationReconciler(state, log));
+  startReconcilers(context, state, statuses, revocationReconciler(deferring(state), log));
 }

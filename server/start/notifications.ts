@@ -18,6 +18,7 @@ import { readOpenProblems } from "../view/explain/open_problems.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
 import { expiriesOf } from "./fleet_metrics.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /** Creates a scan of the server's state for events. */
 export function scanOf(context: Context, state: StateCore): Scan {
@@ -68,7 +69,7 @@ export function notificationPorts(
     clock: systemClock,
     scan: scanOf(context, state),
     send: createSend(url, systemClock),
-    outboxOf: (target) => new Outbox(state, target),
+    outboxOf: (target) => new Outbox(deferring(state), target),
     release: (target) => releaseTarget(state, target),
     report: (id, result, error) => {
       deliveries.inc({ target: id, result });

@@ -63,6 +63,7 @@ import { createStagedUpgradeService } from "../services/staged_upgrades/service.
 import { createWorkloadService } from "../services/workloads/service.ts";
 import { scanOf } from "./notifications.ts";
 import { createMoveService } from "../services/move/service.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -112,7 +113,7 @@ export function openProvision(
   const server = createRpcServer({
     services: [
       provisionService(
-        config.formerMachineApiUrls.length > 0 ? withJoinAddresses(state, port) : port,
+        config.formerMachineApiUrls.length > 0 ? withJoinAddresses(deferring(state), port) : port,
       ),
       wireguardOverGrpcService({
         packets: tunnel.packets,
@@ -233,12 +234,14 @@ function standaloneServices(context: Context, apiPort: ApiPort, state: StateCore
   ];
 }
 
-function monitoringRoutes({ registry, readinessChecks, decompressor }: Context): HttpRoutes {
+function monitoringRoutes({ registry, readinessNotes, decompressor }: Context): HttpRoutes {
   return createHttpRoutes({
     registry,
     readiness: () => ({
-      problems: readinessChecks.flatMap((check) => check() ?? []),
-      notes: decompressor.note === undefined ? [] : [decompressor.note],
+      problems: [],
+      notes: [...readinessNotes.map((note) => note()), decompressor.note].flatMap((note) =>
+        note ?? []
+      ),
     }),
   });
 }

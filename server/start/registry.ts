@@ -23,6 +23,7 @@ import { seedTalosVersions } from "../seed/versions.ts";
 import { listenConfigured } from "./api_port.ts";
 import { type Context, inBackground } from "./context.ts";
 import { listenInTunnel } from "./tunnel_services.ts";
+import { deferring } from "../../cosi/state/write_outage.ts";
 
 /** How often the directory is checked for imported and removed bundles. */
 const CHECK_MS = 1000;
@@ -93,6 +94,7 @@ export async function startRegistry(
     signal,
   });
   cleanup.defer(() => cache?.settle());
+  if (cache !== undefined) context.expendable.unshift([registryDirectory(config), cache]);
   const count = registryMetrics(context.registry, () => cache?.usedBytes ?? 0);
   const handler = registryHandler({ store, cache, log, count });
   const serve = (listener: Parameters<typeof serveFiles>[0]): number => {
@@ -118,7 +120,7 @@ async function followBundles(context: Context, store: BundleStore, state: StateC
     try {
       isStale = await store.refresh() || isStale;
       if (!isStale || signal.aborted) continue;
-      await seedTalosVersions(state, context.offers ?? config);
+      await seedTalosVersions(deferring(state), context.offers ?? config);
       isStale = false;
       for (const { name, problem } of store.bundles) {
         if (problem !== undefined) log.warn("bundle is damaged", { id: name, reason: problem });

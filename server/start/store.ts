@@ -8,7 +8,7 @@ import { openFolderStore } from "../../backups/folder_store.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StateKeys } from "../../cosi/store/codec.ts";
-import { openEtcdStore } from "../../cosi/store/etcd/store.ts";
+import { type EtcdStoreOptions, openEtcdStore } from "../../cosi/store/etcd/store.ts";
 import { CHILD_LEASE_SECONDS, superviseEtcd } from "../../cosi/store/etcd/supervisor.ts";
 import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
@@ -30,10 +30,8 @@ export interface StoreContext {
   readonly signal: AbortSignal;
   /** Stops the server when it can no longer write, for example after it lost leadership. */
   readonly fail: (error: unknown) => void;
-  /**
-   * Called with the active server's name while this server is on standby, then with `undefined`.
-   */
-  readonly onStandby?: (active: string | undefined) => void;
+  /** Called with the reason why this server is not the active one, then with `undefined`. */
+  readonly onWait?: (reason: string | undefined) => void;
 }
 
 /**
@@ -134,6 +132,7 @@ async function openEtcd(
       isAlone: true,
       leaseTtlSeconds: CHILD_LEASE_SECONDS,
       signal,
+      ...waitReports(context, own.endpoint),
       onLost: fail,
     });
     return closeAfter(store, own);
@@ -143,6 +142,32 @@ async function openEtcd(
   }
 }
 
+/** Logs why this server waits for the leadership, once for each reason. */
+function waitReports(
+  { log, onWait }: StoreContext,
+  address: string,
+): Pick<EtcdStoreOptions, "onStandby" | "onLeaseRefused" | "onActive"> {
+  let seen: string | undefined;
+  const isNew = (reason: string): boolean => {
+    onWait?.(reason);
+    return seen !== (seen = reason);
+  };
+  return {
+    onStandby(active) {
+      const reason = `"${active}" is the active server`;
+      if (isNew(`on standby: ${reason}`)) log.info("on standby", { reason });
+    },
+    onLeaseRefused(error) {
+      const reason = "etcd refuses writes, so no server can take the lease";
+      if (isNew(reason)) log.error(reason, { address, error });
+    },
+    onActive() {
+      if (seen !== undefined) log.info("taking over as the active server after being on standby");
+      onWait?.(undefined);
+    },
+  };
+}
+
 function identity(): string {
   return `${Deno.hostname()}/${Deno.pid}`;
 }
@@ -150,11 +175,11 @@ function identity(): string {
 async function openExternalEtcd(
   etcd: Omit<Config["state"]["etcd"], "child">,
   keys: StateKeys | undefined,
-  { log, signal, fail, onStandby }: StoreContext,
+  context: StoreContext,
 ): Promise<Store> {
+  const { log, signal, fail } = context;
   const read = (path: string | undefined): string | undefined =>
     path === undefined ? undefined : Deno.readTextFileSync(path);
-  let seen: string | undefined;
   return await openEtcdStore({
     endpoints: etcd.endpoints,
     serverName: etcd.serverName,
@@ -171,19 +196,10 @@ async function openExternalEtcd(
     compactEveryMs: etcd.compactionInterval,
     onCompactionError: (error) =>
       log.warn("failed to compact the etcd that stores the server's state", { error }),
-    onStandby(active) {
-      if (active === seen) return;
-      seen = active;
-      log.info("on standby", { reason: `"${active}" is the active server` });
-      onStandby?.(active);
-    },
+    ...waitReports(context, etcd.endpoints.join()),
     onFollowing: () => log.info("standby has loaded the state and follows its changes"),
     onFollowError: (error) =>
       log.warn("standby has no current copy of the state; reading it again", { error }),
-    onActive() {
-      if (seen !== undefined) log.info("taking over as the active server after being on standby");
-      onStandby?.(undefined);
-    },
     onLost: fail,
   });
 }

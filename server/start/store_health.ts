@@ -6,6 +6,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { Counter } from "prom-client";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { BackendHealth, BackendPort } from "../../controllers/system/backend_status.ts";
@@ -26,6 +27,8 @@ export interface WatchedStore {
   readonly failedWrites: () => number;
   readonly store: Store;
   readonly backend: BackendPort;
+  /** Adds the health of the disks and the audit log to `backend`. */
+  readonly report: (others: Pick<BackendHealth, "auditError" | "lowDisks">) => void;
 }
 
 /** The state with the health of its store. */
@@ -34,14 +37,17 @@ export interface WatchedState {
   readonly backend: BackendPort;
 }
 
-/** Shows in `/readyz` and in a metric when the state cannot be written. */
+/**
+ * Shows in `/readyz` and in a metric when the state cannot be written. The server stays ready,
+ * because a load balancer would otherwise cut off the tunnel and the proxies, which still work.
+ */
 export function reportWritability(
-  { registry, readinessChecks }: Pick<Context, "registry" | "readinessChecks">,
+  { registry, readinessNotes }: Pick<Context, "registry" | "readinessNotes">,
   { isWritable, failedWrites }: Pick<WatchedStore, "isWritable" | "failedWrites">,
 ): void {
   // Anybody may call /readyz, so the store's error, which has paths and addresses, stays out.
-  readinessChecks.push(() =>
-    isWritable() ? undefined : 'the state cannot be written; see "batuta ctl get backendstatuses"'
+  readinessNotes.push(() =>
+    isWritable() ? undefined : 'the state cannot be written; see "batuta ctl doctor"'
   );
   scrapedGauge(registry, {
     name: "batuta_state_writable",
@@ -69,13 +75,15 @@ export function watchStore(
   let pendingSinceMs = Infinity;
   let health: BackendHealth = { kind, error: "" };
   let changed = Promise.withResolvers<void>();
-  const note = (error: string): void => {
-    if (error === health.error) return;
-    health = { kind, error };
+  const report = (change: Partial<BackendHealth>): void => {
+    if (isDeepStrictEqual({ ...health, ...change }, health)) return;
+    health = { ...health, ...change };
     changed.resolve();
     changed = Promise.withResolvers();
   };
+  const note = (error: string): void => void (error === health.error || report({ error }));
   return {
+    report,
     isWritable: () => !hasFailed && monotonicMs() - pendingSinceMs < STALLED_MS,
     failedWrites: () => failures,
     store: extendStore(store, {
@@ -90,9 +98,10 @@ export function watchStore(
           await store.commit(batch);
         } catch (error) {
           failures++;
-          note(formatError(error));
           // An oversized record does not mean that the store is unwritable.
-          hasFailed ||= codeOf(error) !== "invalidArgument";
+          if (codeOf(error) === "invalidArgument") throw error;
+          note(formatError(error));
+          hasFailed = true;
           throw error;
         } finally {
           pendingSinceMs = Infinity;

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { Registry } from "prom-client";
-import { earliestMs, systemClock } from "../../base/clock.ts";
+import { earliestMs } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createWrongClock } from "../../base/testing_wrong_clock.ts";
 import { draft, KIND } from "../../cosi/state/conformance.ts";
@@ -11,6 +11,9 @@ import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { keepClockCheckpoint } from "./clock_checkpoint.ts";
 import { reportWritability, watchStore } from "./store_health.ts";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { putResource } from "../../cosi/typed.ts";
+import { ClockCheckpoint } from "../../resources/system/clock_checkpoint.ts";
 
 Deno.test("watchStore() reports the current health first and then every change", async () => {
   const failures: Error[] = [];
@@ -52,17 +55,17 @@ Deno.test("a watched store keeps the batch size limit of the underlying store", 
   await Deno.remove(directory, { recursive: true });
 });
 
-Deno.test("readiness and a metric follow a store that is full, recovers or stalls", async () => {
+Deno.test("a note of /readyz and a metric follow a store that is full, recovers or stalls", async () => {
   let [elapsedMs, commit] = [0, () => Promise.resolve()];
   const { store, isWritable, failedWrites } = watchStore(
     { ...openMemoryStore(), immediate: false, commit: () => commit() },
     "memory",
     () => elapsedMs,
   );
-  const context = { registry: new Registry(), readinessChecks: [] as (() => string | undefined)[] };
+  const context = { registry: new Registry(), readinessNotes: [] as (() => string | undefined)[] };
   reportWritability(context, { isWritable, failedWrites });
   const shown = async () => [
-    context.readinessChecks.every((check) => check() === undefined),
+    context.readinessNotes.every((check) => check() === undefined),
     (await context.registry.metrics()).includes("batuta_state_writable 1\n"),
   ];
   const state = await openState({ store });
@@ -75,12 +78,13 @@ Deno.test("readiness and a metric follow a store that is full, recovers or stall
   // The server must detect the recovery without any client write.
   commit = () => Promise.resolve();
   const [stop, clock] = [new AbortController(), createWrongClock()];
-  const keeping = keepClockCheckpoint({ clock, signal: stop.signal }, state, isWritable);
-  while (!isWritable()) await systemClock.sleep(1);
+  await state.writability.whenWritable();
+  deepStrictEqual(await shown(), [true, true]);
+  const time = timestampFromMs(clock.nowMs());
+  await putResource(state, ClockCheckpoint, { id: "clock", spec: { time } });
   stop.abort();
-  await keeping;
   const restarted = createWrongClock(365 * 86_400_000);
-  await keepClockCheckpoint({ clock: restarted, signal: stop.signal }, state, isWritable);
+  await keepClockCheckpoint({ clock: restarted, signal: stop.signal }, state);
   strictEqual(earliestMs(restarted), clock.nowMs());
 
   const stalled = Promise.withResolvers<void>();

@@ -55,10 +55,12 @@ export async function createCluster(
   state: State,
   controlPlanes: readonly string[],
   workers: readonly string[] = [],
+  features?: { readonly diskEncryption: boolean },
 ): Promise<void> {
   await createResource(state, Cluster, CLUSTER, {
     talosVersion: TALOS_VERSION,
     kubernetesVersion: "1.34.1",
+    ...features && { features },
   });
   await createSet(state, SET, LABEL_CONTROL_PLANE_ROLE, controlPlanes);
   if (workers.length > 0) await createSet(state, "one-workers", LABEL_WORKER_ROLE, workers);

@@ -90,6 +90,11 @@ Deno.test(
           await state.update({ ...changed(await state.get(ref("big"))), protoSpec });
         }
       }, isExplained);
+      // etcd applies the transaction that exceeds its quota, and then reports an error.
+      const client = createEtcdClient({ endpoints });
+      const { kvs } = await client.range({ key: etcdLayout("/cosi").resource(ref("big")) })
+        .finally(client.close);
+      strictEqual(Number(kvs[0]?.version), (await state.get(ref("big"))).metadata.version);
     }
     await rejects(open(endpoints), isExplained);
   },

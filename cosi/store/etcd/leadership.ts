@@ -33,6 +33,8 @@ export interface CampaignOptions {
   readonly check?: ((hasWon: boolean) => Promise<void>) | undefined;
   /** Called whenever another server is found to be the leader. */
   readonly onStandby?: ((active: string) => void) | undefined;
+  /** Called whenever etcd is over its quota. Without it, the campaign then fails. */
+  readonly onLeaseRefused?: ((error: unknown) => void) | undefined;
   /** Called once when this server loses the leadership. */
   readonly onLost: (error: CodedError) => void;
 }
@@ -58,7 +60,7 @@ const UNREACHABLE_MS = 15_000;
 
 /** Waits until this server is the active one. Throws `cancelled` when the signal aborts. */
 export async function campaign(options: CampaignOptions): Promise<Leadership> {
-  const { client, key, signal, onStandby, clock = systemClock } = options;
+  const { client, key, signal, onStandby, onLeaseRefused, clock = systemClock } = options;
   const startMs = clock.nowMs();
   let reached = false;
   while (!signal?.aborted) {
@@ -76,7 +78,8 @@ export async function campaign(options: CampaignOptions): Promise<Leadership> {
       if (won !== undefined) return keepLeaseAlive(options, won);
       if (holder !== undefined) onStandby?.(new TextDecoder().decode(holder.value));
     } catch (error) {
-      if (codeOf(error) !== "unavailable") throw error;
+      if (codeOf(error) === "resourceExhausted" && onLeaseRefused) onLeaseRefused(error);
+      else if (codeOf(error) !== "unavailable") throw error;
       if (!reached && clock.nowMs() - startMs > UNREACHABLE_MS) throw error;
     }
     await options.pause(POLL_MS);

@@ -29,7 +29,13 @@ import { Follower, type FollowerEvents } from "./follower.ts";
 import type { Replica, ReplicaSource } from "./replica.ts";
 import { FORMAT } from "../format.ts";
 import { encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
-import { extendStore, type Store, type StoreBatch, type StoreImage } from "../../state/store.ts";
+import {
+  countDelta,
+  extendStore,
+  type Store,
+  type StoreBatch,
+  type StoreImage,
+} from "../../state/store.ts";
 import { checkPrefix, claimPrefix } from "./prefix_claim.ts";
 
 export interface EtcdStoreOptions extends EtcdClientOptions, FollowerEvents {
@@ -55,6 +61,8 @@ export interface EtcdStoreOptions extends EtcdClientOptions, FollowerEvents {
   readonly signal?: AbortSignal | undefined;
   /** Called whenever another server is found to be the leader. */
   readonly onStandby?: ((active: string) => void) | undefined;
+  /** Called whenever etcd refuses the lease. Without it, the opening fails instead of waiting. */
+  readonly onLeaseRefused?: ((error: unknown) => void) | undefined;
   /** Called once when this server becomes the leader. */
   readonly onActive?: (() => void) | undefined;
   /** Called once when the leadership is lost. The server must exit immediately. */
@@ -167,7 +175,7 @@ class EtcdStore implements Store {
       ops.push(this.#op(ref, resource));
       const id = kindKey(ref);
       const count = (kinds.get(id) ?? this.#kinds.get(id))?.count ?? 0;
-      const delta = resource === undefined ? -1 : storedVersion > 0 ? 0 : 1;
+      const delta = countDelta(storedVersion > 0, resource !== undefined);
       const { namespace, type } = ref;
       kinds.set(id, { namespace, type, revision, count: count + delta });
     }
@@ -230,9 +238,29 @@ class EtcdStore implements Store {
             : "Cannot write: another server has become the active server",
         );
       } catch (error) {
+        if (codeOf(error) === "resourceExhausted") {
+          if (await this.#isStored(revision)) return;
+          throw error;
+        }
         if (codeOf(error) !== "unavailable") throw error;
       }
       await this.#clock.sleep(RETRY_MS);
+    }
+  }
+
+  /**
+   * Whether a batch is stored although etcd has refused it. etcd applies the transaction that
+   * exceeds its quota and reports the error afterwards, and an earlier attempt may have succeeded.
+   */
+  async #isStored(revision: Uint8Array): Promise<boolean> {
+    if (this.#revision !== undefined && isSameBytes(this.#revision, revision)) return false;
+    for (;; await this.#clock.sleep(RETRY_MS)) {
+      const found = await this.#client.range({ key: this.#layout.revision }).catch((error) => {
+        if (codeOf(error) !== "unavailable" && codeOf(error) !== "resourceExhausted") throw error;
+      });
+      const lost = this.#leadership.lost();
+      if (lost !== undefined) throw lost;
+      if (found !== undefined) return found.kvs.some(({ value }) => isSameBytes(value, revision));
     }
   }
 

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../base/errors.ts";
 import type { Kind, Ref } from "../../resource.ts";
 import { RawResource } from "../../state/raw_resource.ts";
 import { type Codec, createCodec, KEY_CHECK, type StateKeys } from "../codec.ts";
@@ -18,7 +18,7 @@ import { decodeEpochs, encodeEpochs } from "../epochs.ts";
 import { lockFile } from "../file_lock.ts";
 import { FORMAT, readFormat } from "../format.ts";
 import { decodeNumber, encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
-import type { Store, StoreBatch, StoreImage } from "../../state/store.ts";
+import { countDelta, type Store, type StoreBatch, type StoreImage } from "../../state/store.ts";
 import { CHECK, EPOCHS, FORMAT_KEY, KINDS, recordKey, RESOURCES, REVISION } from "./layout.ts";
 
 export interface KvOptions {
@@ -183,7 +183,7 @@ class KvStore implements Store {
       parts.set(partsKey(recordKey(ref)), this.#change(atomic, ref, resource));
       const id = kindKey(ref);
       const count = (kinds.get(id) ?? this.#kinds.get(id))?.count ?? 0;
-      const delta = resource === undefined ? -1 : storedVersion > 0 ? 0 : 1;
+      const delta = countDelta(storedVersion > 0, resource !== undefined);
       const { namespace, type } = ref;
       kinds.set(id, { namespace, type, revision, count: count + delta });
     }
@@ -195,7 +195,7 @@ class KvStore implements Store {
       atomic.set(EPOCHS, encodeEpochs(batch.epochs)).set(FORMAT_KEY, Uint8Array.of(FORMAT));
     }
     if (!this.#hasKeyCheck || batch.keyRotated) atomic.set(CHECK, this.#codec.seal(KEY_CHECK));
-    const result = await atomic.commit();
+    const result = await atomic.commit().catch((error) => this.#explain(error));
     if (!result.ok) {
       throw new CodedError(
         "aborted",
@@ -209,6 +209,15 @@ class KvStore implements Store {
       if (count > 1) this.#parts.set(key, count);
       else this.#parts.delete(key);
     }
+  }
+
+  /** A full disk rolls the transaction back. After other errors its outcome is unknown. */
+  #explain(cause: unknown): never {
+    // deno-lint-ignore batuta/no-message-matching -- SQLite writes this text, and Deno adds no code
+    if (!formatError(cause).includes("disk is full")) throw cause;
+    const text =
+      `Cannot write KV store ${this.#where}: no space is left on its disk; free up disk space`;
+    throw new CodedError("resourceExhausted", text);
   }
 
   /** Adds the mutations of one change; returns how many parts the record then has. */

@@ -15,7 +15,15 @@ import { realPathOf } from "../real_path.ts";
 import { CheckpointPauseWatcher } from "./checkpoint_pause.ts";
 import { FORMAT, readFormat } from "../format.ts";
 import { recordKey } from "./layout.ts";
-import { createFile, explainSqliteError, LOG_PAGES, openDatabase, openLog } from "./open.ts";
+import {
+  createFile,
+  explainCommitError,
+  explainSqliteError,
+  LOG_PAGES,
+  openDatabase,
+  openLog,
+} from "./open.ts";
+import { countDelta } from "../../state/store.ts";
 
 /** A kind in the file. */
 export interface KindRow {
@@ -216,7 +224,7 @@ export class SqliteFile {
     } catch (error) {
       for (const key of this.#kinds.keys()) if (!kindsBefore.has(key)) this.#kinds.delete(key);
       if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
-      throw explainSqliteError("write", this.path, error);
+      throw explainCommitError(this.path, error);
     }
     this.#synchronise();
   }
@@ -251,7 +259,7 @@ export class SqliteFile {
       const id = recordKey(change.id, this.#salt);
       if (record === undefined) this.#remove.run(kind, id);
       else this.#put.run(kind, id, record);
-      const delta = record === undefined ? -1 : change.exists ? 0 : 1;
+      const delta = countDelta(change.exists, record !== undefined);
       const before = touched.get(kind)?.delta ?? 0;
       touched.set(kind, { revision: change.revision, delta: before + delta });
     });

@@ -8,12 +8,21 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { linkSync, openSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  linkSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { CodedError, type ErrorCode } from "../../../base/errors.ts";
 import { type Codec, KEY_CHECK } from "../codec.ts";
 import { FORMAT } from "../format.ts";
 import { SCHEMA } from "./layout.ts";
+import { findDiskRefusal } from "../../../base/disk.ts";
 
 /**
  * The number of log pages that triggers a checkpoint. A page that changes often is written once for
@@ -59,6 +68,22 @@ export function explainSqliteError(doing: string, path: string, cause: unknown):
   );
 }
 
+/** The extended result code `SQLITE_IOERR_WRITE`. */
+const WRITE_FAILED = 778;
+
+/**
+ * Explains a failed transaction. One whose write to the log failed is incomplete there, so it is
+ * refused. After other I/O errors its outcome is unknown.
+ */
+export function explainCommitError(path: string, cause: unknown): CodedError {
+  const explained = explainSqliteError("write", path, cause);
+  const isRefused = Reflect.get(Object(cause), "errcode") === WRITE_FAILED ||
+    explained.code === "internal" && findDiskRefusal(path) === "readOnly";
+  if (!isRefused) return explained;
+  const advice = "its disk refuses writes; check whether it is read-only, over a quota or failing";
+  return new CodedError("unavailable", `Cannot write state file "${path}": ${advice}`, { cause });
+}
+
 /**
  * Opens the database with an exclusive lock. A commit is durable only after the file that
  * {@linkcode openLog} returns has been synced.
@@ -83,6 +108,10 @@ export function openDatabase(path: string): DatabaseSync {
     }
     return database;
   } catch (error) {
+    if (findDiskRefusal(path) === "readOnly") {
+      const advice = "its disk is read-only, where SQLite cannot lock it; mount it for writing";
+      throw new CodedError("failedPrecondition", `Cannot open state file "${path}": ${advice}`);
+    }
     throw explainSqliteError("open", path, error);
   }
 }
@@ -117,10 +146,9 @@ function allocateLog(path: string): void {
     writeFileSync(draft, new Uint8Array(LOG_BYTES), { flush: true });
     linkSync(draft, log);
   } catch {
-    // Ignore the error. Opening the database reports the cause better.
-  } finally {
-    rmSync(draft, { force: true });
+    // On a full disk the log grows as needed. Opening the database reports other causes better.
   }
+  if (existsSync(draft)) rmSync(draft);
 }
 
 /**

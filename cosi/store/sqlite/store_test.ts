@@ -234,7 +234,7 @@ Deno.test({
       await state.create({ ...draft("later"), protoSpec });
       await state.close();
       await mount("-o", "remount,ro", directory);
-      await refused(path, KEYS, /it is read-only; give the server write access/);
+      await refused(path, KEYS, /its disk is read-only.*mount it for writing/);
       await mount("-o", "remount,rw", directory);
       const again = await open(path, KEYS);
       const ids = (await again.list(KIND)).map(({ metadata }) => metadata.id);

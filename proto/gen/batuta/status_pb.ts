@@ -16,7 +16,9 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/status.proto.
  */
 export const file_batuta_status: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEiQQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJYgZwcm90bzM");
+  fileDesc(
+    "ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEiaQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCWIGcHJvdG8z",
+  );
 
 /**
  * The health of the state store.
@@ -44,6 +46,20 @@ export type BackendStatusSpec = Message<"batuta.BackendStatusSpec"> & {
    * @generated from field: string error = 3;
    */
   error: string;
+
+  /**
+   * Why audit events wait in memory; empty while the audit log can be written.
+   *
+   * @generated from field: string audit_error = 4;
+   */
+  auditError: string;
+
+  /**
+   * One of the server's directories on each disk that is almost full.
+   *
+   * @generated from field: repeated string low_disks = 5;
+   */
+  lowDisks: string[];
 };
 
 /**
@@ -52,4 +68,3 @@ export type BackendStatusSpec = Message<"batuta.BackendStatusSpec"> & {
  */
 export const BackendStatusSpecSchema: GenMessage<BackendStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_status, 0);
-

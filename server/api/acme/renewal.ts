@@ -11,6 +11,7 @@ import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { AcmeCertificate } from "../../../resources/system/acme_certificate.ts";
 import { checkTlsServer } from "../../../rpc/stream/tls.ts";
 import type { Config } from "../../config/parse_config.ts";
+import { unlessDiskRefuses } from "../../../base/disk.ts";
 
 const ID = "server";
 
@@ -69,6 +70,9 @@ async function renew(options: RenewalOptions): Promise<void> {
     accountKey = await createKey();
     await putResource(state, AcmeCertificate, { id: ID, spec: { accountKey } });
   }
+  // A certificate that cannot be stored would only use up the CA's rate limit.
+  const refusal = state.writability.refusal();
+  if (refusal !== undefined) throw refusal;
   const issued = await orderCertificate({ settings, names, accountKey, log, signal });
   checkTlsServer({ cert: issued.certificate, key: issued.key });
   const spec = { accountKey, directoryUrl: settings.directoryUrl, ...issued };
@@ -105,6 +109,11 @@ export function startRenewal(options: RenewalOptions): Renewal {
       await clock.sleep(pauseMs, AbortSignal.any([signal, pause.signal]));
     }
   };
-  installStored();
+  try {
+    installStored();
+  } catch (error) {
+    // The loop tries again.
+    unlessDiskRefuses(error);
+  }
   return { running: run(), checkNow: () => pause.abort() };
 }

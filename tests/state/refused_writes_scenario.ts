@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The program of `refused_writes_test.ts`. Its arguments are the kind of store and a seed. @module */
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { parse } from "yaml";
+import { systemClock } from "../../base/clock.ts";
+import { seededRandom } from "../../base/testing_random.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { findResource, putResource } from "../../cosi/typed.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
+import { paceAt } from "../../lab/machine_core.ts";
+import { createWorld } from "../../lab/world.ts";
+import { SERVER_ADDRESS } from "../../link/addresses.ts";
+import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
+import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { createClient } from "../../rpc/client.ts";
+import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
+import {
+  CLUSTER,
+  createCluster,
+  isReady,
+  startTestMachine,
+  untilInventoried,
+} from "../support/emulated_cluster.ts";
+import { listResources, within } from "../support/server_process.ts";
+import { startSite } from "./refused_writes_site.ts";
+
+const CHANGING_CALLS =
+  /^(?:ApplyConfiguration|Bootstrap|Etcd(?:Leave|Remove)|Re(?:boot|set)|Upgrade)/;
+
+const [kind = "", seed] = Deno.args;
+const random = seededRandom(Number(seed));
+await using cleanup = new AsyncDisposableStack();
+const receiver = cleanup.use(startReceiver());
+const site = await startSite(cleanup, kind);
+const { server, server: { state, channel } } = site;
+const management = createClient(ManagementService, channel);
+const world = createWorld(Date.now);
+const boot = () => cleanup.use(startTestMachine(server, world, { pace: paceAt(200) }));
+const [plane, worker] = [boot(), boot()];
+
+function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  return within(90_000, what, () => Promise.try(holds).catch(() => false));
+}
+
+async function hasWait(code: string): Promise<boolean> {
+  return (await listResources(state, ControllerWait)).some(({ spec }) => spec.code === code);
+}
+
+async function get(path: string): Promise<string> {
+  const reply = await fetch(`http://127.0.0.1:${server.apiPort}${path}`);
+  return `${reply.status} ${await reply.text()}`;
+}
+
+function changingCalls(): unknown {
+  return [plane, worker].map(({ calls }) =>
+    [...calls].filter(([name]) => CHANGING_CALLS.test(name))
+  );
+}
+
+function isUnlocked(machine: EmulatedMachine): boolean {
+  return machine.view().services.cri === "Running";
+}
+
+/** Runs `meanwhile` in an outage that begins at a random moment. It may end the outage itself. */
+async function inOutage(meanwhile: () => Promise<void>): Promise<void> {
+  await systemClock.sleep(1_500 * random());
+  const notified = receiver.accepted.length;
+  site.fillDisk();
+  await site.fillStore();
+  match(await site.write(150_000) ?? "", /no space is left|space quota/);
+  match(await get("/readyz"), /^200 ok/);
+  await until("the problem is shown", () => hasWait("StateNotWritable"));
+  await until(
+    "the notification is sent",
+    () =>
+      receiver.accepted.slice(notified).some(({ body }) => body.includes("cannot write its state")),
+  );
+  await until(
+    "calls in progress have ended",
+    async () =>
+      !(await listResources(state, ControllerWait)).some(({ spec }) =>
+        spec.state === "acting" && spec.controller.startsWith("config.")
+      ),
+  );
+  await meanwhile();
+  await until("the problem has ended", async () => !await hasWait("StateNotWritable"));
+  strictEqual(await site.write(), undefined);
+}
+
+/** etcd grants no lease over its quota, so that server must wait. Its logs get a read-only disk. */
+async function restartWithoutLease(): Promise<void> {
+  await server.end("SIGTERM");
+  site.remount("ro");
+  const started = server.start();
+  await until("it waits for its lease", async () => /^503 etcd refuses/.test(await get("/readyz")));
+  site.freeStore();
+  await started;
+  await until("it accepts writes", async () => await site.write() === undefined);
+  await until("the audit log is reported", () => hasWait("AuditLogNotWritable"));
+  site.remount("rw");
+}
+
+async function run(): Promise<void> {
+  await createClient(NotificationService, channel).add({
+    name: "on-call",
+    settings: { type: "webhook", delaySeconds: 0 },
+    credentials: { url: receiver.url },
+  });
+  site.fillDisk(7 << 20);
+  await until("the warning", () => receiver.accepted.some(({ body }) => /almost full/.test(body)));
+  for (const { uuid } of [plane, worker]) await untilInventoried(state, uuid);
+  site.freeDisk();
+
+  await createCluster(state, [plane.uuid], [worker.uuid], { diskEncryption: true });
+  await inOutage(() => Promise.resolve(site.free()));
+  await until("the cluster is ready", () => isReady(state));
+  ok(plane.disk.volumes?.STATE !== "xfs", "the disks are encrypted");
+  const { kubeconfig } = await management.kubeconfig({
+    serviceAccount: true,
+    serviceAccountUser: "robot",
+    serviceAccountTtl: { seconds: 3_600n },
+    serviceAccountGroups: ["system:masters"],
+  }, { metadata: { context: CLUSTER } });
+  const { clusters: [{ cluster }], users: [{ user }] } = parse(
+    new TextDecoder().decode(kubeconfig),
+  );
+  using client = Deno.createHttpClient({ caCerts: [atob(cluster["certificate-authority-data"])] });
+
+  const data = 'machine:\n  sysctls:\n    vm.swappiness: "7"\n';
+  await putResource(state, ConfigPatch, {
+    id: "p",
+    labels: { [LABEL_CLUSTER]: CLUSTER },
+    spec: { data },
+  });
+  await state.teardown(refOf(MachineSetNode, worker.uuid));
+  let stranger: EmulatedMachine | undefined;
+  await inOutage(async () => {
+    const [calls, logged] = [changingCalls(), server.logLines.length];
+    if (kind === "sqlite") {
+      await server.end(random() < 0.5 ? "SIGKILL" : "SIGTERM");
+      await server.start();
+      // A shutdown frees the write-ahead log.
+      site.fillDisk();
+      await until("the server answers", async () => !!await findResource(state, Link, plane.uuid));
+      await site.fillStore();
+    }
+    const before = kind === "sqlite" ? changingCalls() : calls;
+    const { uuid } = stranger = boot();
+    await plane.powerOff();
+    plane.powerOn();
+    await until("the KMS has unlocked the disks", () => isUnlocked(plane));
+    await until("the Kubernetes proxy answers", async () => {
+      const headers = { authorization: `Bearer ${user.token}` };
+      const reply = await fetch(`${cluster.server}/api/v1/nodes`, { client, headers });
+      return (await reply.json()).items.length > 0;
+    });
+    const port = Number((await findResource(state, LoadBalancerConfig, CLUSTER))?.spec.bindPort);
+    (await plane.dial({ host: SERVER_ADDRESS, port }, AbortSignal.timeout(30_000))).close();
+    await until(
+      "a new machine is refused",
+      async () => /"readOnly"} [1-9]/.test(await get("/metrics")),
+    );
+    strictEqual(await findResource(state, Link, uuid), undefined);
+    deepStrictEqual(changingCalls(), before);
+    ok(server.logLines.length - logged < 100, "the log is not flooded");
+    if (kind === "etcd") await restartWithoutLease();
+    site.free();
+  });
+  await until(
+    "the new machine has joined",
+    async () => !!await findResource(state, Link, stranger?.uuid ?? ""),
+  );
+  if (kind !== "etcd") {
+    await until("the audit log has the unlocking", async () => {
+      const events = management.readAuditLog({ search: "KMSService/Unseal" });
+      return (await Array.fromAsync(events)).length > 0;
+    });
+  } else {
+    // The restart has forgotten the key of this boot.
+    await plane.powerOff();
+    plane.powerOn();
+  }
+  await until("the patch is applied", () => plane.config?.includes("vm.swappiness") === true);
+  await until("the worker is wiped", () => worker.view().stage === "maintenance");
+
+  await server.end("SIGKILL");
+  await server.start();
+  await until("the server answers", async () => !!await findResource(state, Link, plane.uuid));
+  const stored = (await state.list(MachineClass)).map(({ metadata }) => metadata.id);
+  deepStrictEqual(new Set(stored), site.acknowledged);
+}
+
+try {
+  await run();
+} catch (error) {
+  const waits = await listResources(state, ControllerWait).catch(() => []);
+  console.error(waits.map(({ spec }) => `${spec.controller}: ${spec.reason}`).join("\n"));
+  console.error(server.logLines.slice(-40).join("\n"));
+  throw error;
+}
