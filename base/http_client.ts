@@ -10,38 +10,77 @@
 import { readAtMost } from "./bytes.ts";
 import { CodedError, formatError } from "./errors.ts";
 import { fetchSecretUrl } from "./telemetry.ts";
+import { CertificateFiles, checkedPem, type Pem } from "./certificate_files.ts";
+import type { Logger } from "./log.ts";
 
 /** A request. Redirects are not followed by default: they lead to hosts that nobody configured. */
-export interface HttpRequest extends RequestInit {
+export interface HttpRequest extends Omit<RequestInit, "client"> {
   /** From {@linkcode createHttpClient}, for a server with its own CA. */
-  readonly client?: Deno.HttpClient | undefined;
+  readonly client?: Deno.HttpClient | ReloadingClient | undefined;
   /** Keeps the URL out of traces. */
   readonly isUrlSecret?: boolean;
 }
 
-/** Like the runtime's own trust store, this applies to the whole thread. */
-let trusted: { readonly pem: string; readonly client: Deno.HttpClient } | undefined;
+/** A connection pool that follows the CAs in a file. */
+export interface ReloadingClient extends Disposable {
+  current(): { readonly pem: string; readonly client: Deno.HttpClient };
+}
 
-/** Makes all requests trust these CAs too, until the result is disposed. */
-export function trustAuthorities(pem: string): Disposable {
-  const client = createHttpClient(pem);
-  trusted = { pem, client };
+/** Like the runtime's own trust store, this applies to the whole thread. */
+let trusted: ReloadingClient | undefined;
+
+interface ReloadOptions {
+  readonly log?: Logger;
+  /** Returns the CAs to trust from the file's text, or throws. */
+  readonly read?: (text: string) => string;
+  /** The other CAs to trust; by default those of {@linkcode trustAuthorities}. */
+  readonly others?: () => string;
+}
+
+/** Creates a connection pool that also trusts the CAs in a file, whenever that changes. */
+export function createReloadingClient(
+  ca: string | undefined,
+  { log, read = (text) => text, others = () => trusted?.current().pem ?? "" }: ReloadOptions = {},
+): ReloadingClient {
+  const load = (texts: Pem, previous?: Pem): Pem =>
+    checkedPem({ ca: texts.ca === undefined ? undefined : read(texts.ca) }, previous);
+  const files = new CertificateFiles({ ca }, load, log);
+  let pool: ReturnType<ReloadingClient["current"]> | undefined;
+  const current: ReloadingClient["current"] = () => {
+    const caCerts = [files.current().ca ?? "", others()].filter(Boolean);
+    const pem = caCerts.join("\n");
+    if (pool?.pem === pem) return pool;
+    const client = Deno.createHttpClient({ caCerts });
+    // Running requests keep their connections.
+    pool?.client.close();
+    return pool = { pem, client };
+  };
+  return { current, [Symbol.dispose]: () => pool?.client.close() };
+}
+
+/** Makes all requests trust the CAs in this file too, until the result is disposed. */
+export function trustAuthorities(path: string, options: ReloadOptions): Disposable {
+  const own = trusted = createReloadingClient(path, { ...options, others: () => "" });
   return {
     [Symbol.dispose]: () => {
-      if (trusted?.client === client) trusted = undefined;
-      client.close();
+      if (trusted === own) trusted = undefined;
+      own[Symbol.dispose]();
     },
   };
 }
 
 /** Creates a connection pool that also trusts the CAs in `pem`. The caller closes it. */
 export function createHttpClient(pem = "", identity?: Deno.TlsCertifiedKeyPem): Deno.HttpClient {
-  return Deno.createHttpClient({ caCerts: [pem, trusted?.pem ?? ""].filter(Boolean), ...identity });
+  return Deno.createHttpClient({
+    caCerts: [pem, trusted?.current().pem ?? ""].filter(Boolean),
+    ...identity,
+  });
 }
 
 /** Sends a request whose response is streamed. The caller limits its time and size. */
 export async function fetchStream(url: string | URL, request: HttpRequest): Promise<Response> {
-  const { client = trusted?.client, isUrlSecret, ...rest } = request;
+  const { client: given = trusted, isUrlSecret, ...rest } = request;
+  const client = given && "current" in given ? given.current().client : given;
   const init = { redirect: "manual" as const, ...rest, ...client && { client } };
   try {
     return await (isUrlSecret ? fetchSecretUrl(new URL(url), init) : fetch(url, init));

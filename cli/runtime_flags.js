@@ -26,7 +26,7 @@ export const PERMISSIONS = [
   "--allow-env",
   "--allow-run",
   "--allow-ffi",
-  "--allow-sys=hostname,networkInterfaces,systemMemoryInfo,osRelease,uid,gid",
+  "--allow-sys=hostname,networkInterfaces,systemMemoryInfo,osRelease,statfs,uid,gid",
 ];
 
 /** @type {readonly string[]} */

@@ -6,7 +6,6 @@ import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { DecryptionKey } from "../backups/format.ts";
 import { CodedError } from "../base/errors.ts";
-import { trustAuthorities } from "../base/http_client.ts";
 import type { StateFiles } from "../cosi/store/backup/back_up.ts";
 import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
@@ -39,8 +38,8 @@ export async function restoreState(source: string, options: RestoreOptions): Pro
   );
   const { s3Endpoint: endpoint = "", s3Region: region = "", s3Addressing: addressing, s3Ca } =
     options;
-  const { readCaBundle } = await import("../server/config/ca_bundle.ts");
-  using _trust = s3Ca === undefined ? undefined : trustAuthorities(readCaBundle(s3Ca, "outbound"));
+  const { trustCaBundle } = await import("../server/config/ca_bundle.ts");
+  using _trust = s3Ca === undefined ? undefined : trustCaBundle(s3Ca);
   const { signal } = new AbortController();
   const bucket = () => ({ endpoint, region, addressing, ...readS3Credentials() });
   const isDirectory = existsSync(join(source, "backup.json"));

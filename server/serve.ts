@@ -3,7 +3,6 @@
 /** Starts and stops the server, and connects all its components. @module */
 
 import { createGuardedClock, type GuardedClock } from "../base/guarded_clock.ts";
-import { trustAuthorities } from "../base/http_client.ts";
 import type { Logger } from "../base/log.ts";
 import type { Secret } from "../base/redact.ts";
 import { runtimeTelemetry } from "../base/telemetry.ts";
@@ -14,7 +13,7 @@ import { FORMAT } from "../cosi/store/format.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
-import { readCaBundle } from "./config/ca_bundle.ts";
+import { trustCaBundle } from "./config/ca_bundle.ts";
 import { checkDroppedUrls } from "./services/address/dropped.ts";
 import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/call_observer.ts";
@@ -123,7 +122,7 @@ export async function startServer(
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
   const { caBundle } = config.outbound;
-  if (caBundle) cleanup.use(trustAuthorities(readCaBundle(caBundle, "outbound")));
+  if (caBundle) cleanup.use(trustCaBundle(caBundle, log));
   const registry = createRegistry();
   const decompressor = await openDecompressor(config, { log, signal: stop.signal, mayDownload });
   const telemetry = runtimeTelemetry();

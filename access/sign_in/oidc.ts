@@ -11,7 +11,7 @@
 
 import type { ClientAuth, Configuration } from "openid-client";
 import { CodedError } from "../../base/errors.ts";
-import { fetchBuffered } from "../../base/http_client.ts";
+import { fetchBuffered, type HttpRequest } from "../../base/http_client.ts";
 import type { Secret } from "../../base/redact.ts";
 import { OIDC_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
 import type { Assertion, IdentityProvider } from "./provider.ts";
@@ -31,7 +31,7 @@ export interface OidcSettings {
   readonly labelClaims: readonly string[];
   readonly allowUnverifiedEmail: boolean;
   /** The HTTP client for the provider, with the CA certificates that it needs. */
-  readonly client: Deno.HttpClient;
+  readonly client: HttpRequest["client"];
 }
 
 type Claims = Readonly<Record<string, unknown>>;

@@ -12,7 +12,7 @@
 import { Buffer } from "node:buffer";
 import type { Profile, SAML } from "@node-saml/node-saml";
 import { CodedError } from "../../base/errors.ts";
-import { fetchBuffered } from "../../base/http_client.ts";
+import { fetchBuffered, type HttpRequest } from "../../base/http_client.ts";
 import { showText } from "../../lang/yaml/shown.ts";
 import { foldCase } from "../../resources/auth/names.ts";
 import { SAML_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
@@ -31,7 +31,7 @@ export interface SamlSettings {
   readonly emailAttribute: string | undefined;
   /** Maps attribute names to label keys. */
   readonly labelRules: Readonly<Record<string, string>>;
-  readonly client: Deno.HttpClient;
+  readonly client: HttpRequest["client"];
 }
 
 const CALLBACK = "/saml/acs";

@@ -114,6 +114,8 @@ state:
 # Events and kernel logs of machines.
 machineStore:
   path: ${inData("machines.sqlite")}
+  # They may contain secrets, so the state key encrypts them too.
+  encrypt: true
 
 ${imagesText(settings)}
 

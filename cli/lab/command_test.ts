@@ -16,7 +16,7 @@ const GRANTS = [
   "--allow-write",
   "--allow-env",
   "--allow-run",
-  "--allow-sys=hostname",
+  "--allow-sys=hostname,statfs",
 ];
 
 async function lab(...args: string[]) {

@@ -7,7 +7,7 @@ import type { RawResource } from "../state/raw_resource.ts";
 import { closeAfter, type Store } from "../state/store.ts";
 import type { StateKeys } from "./codec.ts";
 import { startEtcd } from "./etcd/child.ts";
-import type { EtcdTls } from "./etcd/client.ts";
+import type { Pem } from "../../base/certificate_files.ts";
 import { openEtcdStore } from "./etcd/store.ts";
 import { openKvStore } from "./kv/store.ts";
 import { openSqliteStore } from "./sqlite/store.ts";
@@ -20,7 +20,7 @@ export type StoreTarget =
     readonly kind: "etcd";
     readonly endpoints: readonly string[];
     readonly prefix: string;
-    readonly tls: EtcdTls;
+    readonly tls: Pem;
   }
   | {
     readonly kind: "etcd child";

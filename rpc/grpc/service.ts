@@ -16,6 +16,7 @@ import type { X509Certificate } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
 import type { Caller } from "./caller.ts";
 import type { MetadataValue } from "./metadata.ts";
+import { limitItems } from "./item_limit.ts";
 
 /** The context of a handler: details of its call, and control of headers and trailers. */
 export interface CallContext extends Caller {
@@ -147,13 +148,19 @@ function methodOf(service: string, name: string, handler: RawMethod): ServiceMet
 export function implementService<S extends DescService>(
   desc: S,
   handlers: Partial<Handlers<S>>,
-  options: { readonly name?: string } = {},
+  options: {
+    readonly name?: string;
+    /** By method: the most items in a list of its request. They are counted before the decoding. */
+    readonly maxItems?: { readonly [M in keyof Handlers<S>]?: number };
+  } = {},
 ): Service {
   const name = options.name ?? desc.typeName;
+  const limits: Readonly<Record<string, number | undefined>> = options.maxItems ?? {};
   const byName = handlers as Readonly<Record<string, LooseHandler | undefined>>;
   const methods = unimplemented(desc, name).map(([method, absent]): ServiceMethod => {
     const handler = byName[method.localName];
-    return handler === undefined ? absent : { ...absent, handler: rawMethod(method, handler) };
+    if (handler === undefined) return absent;
+    return { ...absent, handler: rawMethod(method, handler, limits[method.localName]) };
   });
   return { name, methods };
 }
@@ -194,8 +201,11 @@ function typeOf(handler: RawMethod): MethodType {
   return "bidi" in handler ? "bidi_stream" : "server_stream";
 }
 
-function rawMethod(method: DescMethod, handler: LooseHandler): RawMethod {
-  const decode = (bytes: Uint8Array): unknown => decodeRequest(method.input, bytes);
+function rawMethod(method: DescMethod, handler: LooseHandler, maxItems?: number): RawMethod {
+  const decode = (bytes: Uint8Array): unknown => {
+    if (maxItems !== undefined) limitItems(method.input, bytes, maxItems);
+    return decodeRequest(method.input, bytes);
+  };
   const encode = (reply: unknown): Uint8Array => encodeMessage(method.output, reply);
   switch (method.methodKind) {
     case "unary":

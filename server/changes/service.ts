@@ -10,6 +10,7 @@ import {
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
+import { MAX_CHANGES } from "../../controllers/changes/port.ts";
 
 /** Creates the service. */
 export function createChangeSetService(
@@ -21,5 +22,5 @@ export function createChangeSetService(
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
     apply: (request, call) => changeSets.apply(request.changes, requesterOf(call), request),
     run: (request, call) => run(request, requesterOf(call)),
-  });
+  }, { maxItems: { plan: MAX_CHANGES, apply: MAX_CHANGES } });
 }

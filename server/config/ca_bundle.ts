@@ -4,6 +4,8 @@
 
 import { X509Certificate } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
+import { trustAuthorities } from "../../base/http_client.ts";
+import { silentLogger } from "../../base/log.ts";
 
 /** Every machine configuration contains the bundle. */
 const MAX_BYTES = 64 << 10;
@@ -35,4 +37,12 @@ export function readCaBundle(path: string, section: "site" | "outbound" = "site"
     `: its certificates have ${bundle.length} bytes, the limit is ${MAX_BYTES}; ` +
       "leave out the public CAs, which Talos already trusts",
   );
+}
+
+/** Makes all outbound requests trust the bundle, also after it is renewed. */
+export function trustCaBundle(path: string, log = silentLogger): Disposable {
+  const read = (): string => readCaBundle(path, "outbound");
+  // Its error names the key.
+  read();
+  return trustAuthorities(path, { read, log });
 }

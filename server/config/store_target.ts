@@ -11,8 +11,6 @@ export function storeTargetOf(
   { kind, sqlite, etcd, kv }: Config["state"],
   doing: string,
 ): StoreTarget {
-  const read = (path: string | undefined): string | undefined =>
-    path === undefined ? undefined : Deno.readTextFileSync(path);
   switch (kind) {
     case "sqlite":
       return { kind, path: sqlite.path };
@@ -28,9 +26,9 @@ export function storeTargetOf(
         endpoints: etcd.endpoints,
         prefix: etcd.prefix,
         tls: {
-          ca: read(etcd.certificateAuthority),
-          cert: read(etcd.certificate),
-          key: read(etcd.key),
+          ca: etcd.certificateAuthority,
+          cert: etcd.certificate,
+          key: etcd.key,
         },
       };
     case "memory":

@@ -21,6 +21,8 @@ import { findNearest } from "../../base/nearest.ts";
 import { MetadataSchema, ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { contentOf, isWellKnown } from "./bytes_fields.ts";
 import { findType, getType } from "./types_by_name.ts";
+import { MAX_CHANGES } from "../../controllers/changes/port.ts";
+import { tooManyItems } from "../../rpc/grpc/item_limit.ts";
 
 /** Far more than any message needs. It bounds the recursion over a request. */
 const MAX_DEPTH = 32;
@@ -108,7 +110,7 @@ export function mapItems(
   );
 }
 
-/** Converts to protobuf's JSON mapping, and refuses unknown fields with their path. */
+/** Converts to protobuf's JSON mapping, and refuses unknown fields with their path. No list of messages needs more items than a change set. */
 function toStandard(desc: DescMessage, json: JsonValue, path: string): JsonValue {
   if (isWellKnown(desc)) return json;
   if (desc === ResourceSchema) return toStandardResource(json, path);
@@ -117,6 +119,9 @@ function toStandard(desc: DescMessage, json: JsonValue, path: string): JsonValue
     const value = Object.hasOwn(object, field.jsonName) ? object[field.jsonName] : undefined;
     const [{ message }, content] = [field, contentOf(field)];
     if (value === undefined || value === null || !message && !content) continue;
+    if (Array.isArray(value) && value.length > MAX_CHANGES) {
+      throw tooManyItems(pathTo(path, field.jsonName), MAX_CHANGES);
+    }
     object[field.jsonName] = mapItems(field, value, (item, step) => {
       const where = pathTo(path, field.jsonName) + step;
       if (message !== undefined) return toStandard(message, item, where);

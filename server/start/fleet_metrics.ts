@@ -53,6 +53,8 @@ export function expiriesOf({ config, tlsListeners }: Context, state: StateCore):
     ...tlsListeners.map(({ port, certFile }) => (
       { kind: "tls_certificate", name: `port ${port}`, path: certFile } as const
     )),
+    ...[config.state.kind === "etcd" ? config.state.etcd.certificate ?? [] : []].flat()
+      .map((path) => ({ kind: "tls_certificate", name: "etcd client", path } as const)),
     { kind: "api_ca", name: "built-in", path: join(apiDirectoryOf(config), "ca.pem") },
   ]);
 }

@@ -14,7 +14,7 @@ import { createSignInServices } from "../../access/sign_in/services.ts";
 import type { SignInContext } from "../../access/sign_in/site.ts";
 import { createBearerTokenService } from "../../access/tokens/service.ts";
 import { CodedError } from "../../base/errors.ts";
-import { createHttpClient } from "../../base/http_client.ts";
+import { createReloadingClient, type ReloadingClient } from "../../base/http_client.ts";
 import { Secret } from "../../base/redact.ts";
 import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
@@ -98,14 +98,17 @@ function readSetting(key: string, path: string | undefined): string | undefined 
   }
 }
 
-function clientOf({ config, cleanup }: Context, protocol: "oidc" | "saml"): Deno.HttpClient {
+function clientOf({ config, cleanup, log }: Context, protocol: "oidc" | "saml"): ReloadingClient {
   const key = `auth.${protocol}.certificateAuthority`;
-  const ca = readSetting(key, config.auth[protocol].certificateAuthority);
-  const caCerts = parseCaBundle(ca ?? "").map(String);
-  if (ca !== undefined && caCerts.length === 0) {
+  const path = config.auth[protocol].certificateAuthority;
+  const read = (text: string): string => {
+    const caCerts = parseCaBundle(text).map(String);
+    if (caCerts.length > 0) return caCerts.join("\n");
     throw new CodedError("invalidArgument", `Cannot use ${key}: it contains no PEM certificate`);
-  }
-  return cleanup.use(createHttpClient(caCerts.join("\n")));
+  };
+  // Its error omits the path.
+  readSetting(key, path);
+  return cleanup.use(createReloadingClient(path, { read, log }));
 }
 
 function providerOf(context: Context, site: SignInContext): IdentityProvider | undefined {

@@ -178,18 +178,17 @@ async function openExternalEtcd(
   context: StoreContext,
 ): Promise<Store> {
   const { log, signal, fail } = context;
-  const read = (path: string | undefined): string | undefined =>
-    path === undefined ? undefined : Deno.readTextFileSync(path);
   return await openEtcdStore({
     endpoints: etcd.endpoints,
     serverName: etcd.serverName,
     prefix: etcd.prefix,
     tls: {
-      ca: read(etcd.certificateAuthority),
-      cert: read(etcd.certificate),
-      key: read(etcd.key),
+      ca: etcd.certificateAuthority,
+      cert: etcd.certificate,
+      key: etcd.key,
     },
     keys,
+    log,
     identity: identity(),
     signal,
     leaseTtlSeconds: Math.ceil(etcd.leaseTtl / 1000),

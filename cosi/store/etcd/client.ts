@@ -19,20 +19,16 @@ import {
 import { type Channel, createChannel } from "../../../rpc/channel.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { dialTcp } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
-
-/** PEM texts for members that are reached over TLS. */
-export interface EtcdTls {
-  /** The CAs of the members' certificates; the system's CAs by default. */
-  readonly ca?: string | undefined;
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
-}
+import { normalizeKey, wrapTlsClient } from "../../../rpc/stream/tls.ts";
+import { CertificateFiles, checkedPem, type Pem } from "../../../base/certificate_files.ts";
+import type { Logger } from "../../../base/log.ts";
 
 export interface EtcdClientOptions {
   /** Client URLs of the members, `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[];
-  readonly tls?: EtcdTls | undefined;
+  /** The PEM files for members that are reached over TLS; the system's CAs by default. */
+  readonly tls?: Pem | undefined;
+  readonly log?: Logger | undefined;
 }
 
 /** The calls that the store makes. Each throws a `CodedError`: `unavailable` may be tried again. */
@@ -87,8 +83,11 @@ interface Member {
 }
 
 /** Creates a client that connects on the first call and switches members after a failure. */
-export function createEtcdClient({ endpoints, tls }: EtcdClientOptions): EtcdClient {
-  const members = endpoints.map((endpoint) => connectMember(endpoint, tls));
+export function createEtcdClient({ endpoints, tls = {}, log }: EtcdClientOptions): EtcdClient {
+  const load = ({ key, ...texts }: Pem, previous?: Pem): Pem =>
+    checkedPem({ ...texts, key: key && normalizeKey(key) }, previous);
+  const files = new CertificateFiles(tls, load, log);
+  const members = endpoints.map((endpoint) => connectMember(endpoint, files));
   let current = 0;
   const call = async <T>(run: (member: Member) => Promise<T>): Promise<T> => {
     const used = current;
@@ -167,7 +166,7 @@ async function watch(
   }
 }
 
-function connectMember(endpoint: string, tls: EtcdTls | undefined): Member {
+function connectMember(endpoint: string, files: CertificateFiles<Pem>): Member {
   const { hostname, port, protocol, host } = parseEndpoint(endpoint);
   const channel = createChannel({
     authority: host,
@@ -178,13 +177,14 @@ function connectMember(endpoint: string, tls: EtcdTls | undefined): Member {
     async dial(signal) {
       const stream = await dialTcp({ hostname, port, signal });
       if (protocol === "http:") return stream;
+      const tls = files.current();
       const isAddress = /^[0-9.]+$|:/.test(hostname);
       return await wrapTlsClient(stream, {
         alpn: ["h2"],
         ...(isAddress ? { verifyAddress: hostname } : { serverName: hostname }),
-        ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
-        ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
-        ...(tls?.key === undefined ? {} : { key: tls.key }),
+        ...(tls.ca === undefined ? {} : { ca: tls.ca }),
+        ...(tls.cert === undefined ? {} : { cert: tls.cert }),
+        ...(tls.key === undefined ? {} : { key: tls.key }),
       });
     },
   });

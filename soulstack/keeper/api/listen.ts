@@ -4,7 +4,7 @@
 
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { createServer as createTlsServer } from "node:https";
+import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { systemClock } from "../../../base/clock.ts";
@@ -17,6 +17,7 @@ import type { Tokens } from "../access/tokens.ts";
 import type { Fleet } from "../fleet.ts";
 import { problemResponse } from "./api_error.ts";
 import { createRoutes, type UiHandler } from "./routes.ts";
+import { CertificateFiles, checkedPem, type Pem } from "../../../base/certificate_files.ts";
 
 export interface Listener extends AsyncDisposable {
   readonly url: string;
@@ -43,6 +44,14 @@ const TIMEOUTS = {
   keepAliveTimeout: 120_000,
 };
 
+/** Gives the server renewed files before the next handshake. */
+function following(files: CertificateFiles<Pem>, server: TlsServer): TlsServer {
+  let used = files.current();
+  return server.prependListener("connection", () => {
+    if (used !== (used = files.current())) server.setSecureContext(used);
+  });
+}
+
 async function listen(
   name: string,
   { addr, tls, max_connections }: Place,
@@ -52,10 +61,9 @@ async function listen(
 ): Promise<Listener> {
   try {
     const pair = tls?.cert && tls.key
-      ? { cert: Deno.readTextFileSync(tls.cert), key: Deno.readTextFileSync(tls.key) }
+      ? new CertificateFiles({ ...tls, ca: tls.client_ca }, checkedPem, log)
       : undefined;
-    const clients = tls?.client_ca &&
-      { ca: Deno.readTextFileSync(tls.client_ca), requestCert: true, rejectUnauthorized: true };
+    const clients = tls?.client_ca && { requestCert: true, rejectUnauthorized: true };
     const handler = getRequestListener(answer, {
       overrideGlobalObjects: false,
       hostname: "localhost",
@@ -63,7 +71,7 @@ async function listen(
         problemResponse({ code: "malformed-request", message: "The request cannot be read" }, "/"),
     });
     const server = pair
-      ? createTlsServer({ ...pair, ...clients, ...TIMEOUTS }, handler)
+      ? following(pair, createTlsServer({ ...pair.current(), ...clients, ...TIMEOUTS }, handler))
       : createServer(TIMEOUTS, handler);
     server.maxConnections = max_connections;
     const mayWarn = createRateLimit({ perSecond: 0.1, burst: 1, sources: 1, clock: systemClock });

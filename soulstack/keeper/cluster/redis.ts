@@ -13,6 +13,7 @@ import type { Logger } from "../../../base/log.ts";
 import { formatHostPort } from "../../../lang/host_port.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import type { Vault } from "../vault/vault.ts";
+import { CertificateFiles, checkedPem } from "../../../base/certificate_files.ts";
 
 type Settings = KeeperConfig["redis"];
 
@@ -27,11 +28,19 @@ async function connectionOptions(
   { addr, sentinel, password_ref, tls: { enabled, ...files }, timeout }: Settings,
   vault: Pick<Vault, "resolve">,
 ): Promise<Omit<RedisOptions, "replyMapping">> {
-  const tls = Object.fromEntries(
-    Object.entries(files).flatMap(([name, path]) =>
-      path ? [[name, Deno.readTextFileSync(path)]] : []
-    ),
-  );
+  const pem = new CertificateFiles(files, checkedPem);
+  // The client copies these options for each connection, which calls the getters.
+  const tls = {
+    get ca() {
+      return pem.current().ca;
+    },
+    get cert() {
+      return pem.current().cert;
+    },
+    get key() {
+      return pem.current().key;
+    },
+  };
   return {
     ...addr,
     ...password_ref && { password: await vault.resolve(password_ref, "password") },

@@ -3,7 +3,11 @@
 /** The HTTP client for Vault. It logs in and keeps its token renewed. @module */
 
 import { CodedError, codeOf, type ErrorCode } from "../../../base/errors.ts";
-import { createHttpClient, fetchBuffered } from "../../../base/http_client.ts";
+import {
+  createReloadingClient,
+  fetchBuffered,
+  type ReloadingClient,
+} from "../../../base/http_client.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { Json } from "../../destiny/value.ts";
 import type { KeeperConfig } from "../config/config.ts";
@@ -30,7 +34,7 @@ const RETRY_SECONDS = 10;
 const DAY_SECONDS = 86_400;
 
 export class VaultSession {
-  readonly #client: Deno.HttpClient;
+  readonly #client: ReloadingClient;
   readonly #calls = new Set<AbortController>();
   #token = "";
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -40,7 +44,7 @@ export class VaultSession {
   #isClosed = false;
 
   constructor(readonly config: KeeperConfig["vault"], readonly log: Logger) {
-    this.#client = createHttpClient(config.ca && Deno.readTextFileSync(config.ca));
+    this.#client = createReloadingClient(config.ca, { log });
   }
 
   async logIn(): Promise<void> {
@@ -171,7 +175,7 @@ export class VaultSession {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     for (const call of this.#calls) call.abort();
-    this.#client.close();
+    this.#client[Symbol.dispose]();
   }
 }
 
