@@ -6,6 +6,7 @@ import { systemClock } from "../../base/clock.ts";
 import { createReloadingClient, fetchBuffered } from "../../base/http_client.ts";
 import { silentLogger } from "../../base/log.ts";
 import { createAuthority, issue } from "./testing_certificates.ts";
+import { normalizeKey } from "./tls.ts";
 
 async function makeFolder(cleanup: AsyncDisposableStack): Promise<string> {
   return cleanup.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
@@ -25,7 +26,7 @@ Deno.test("a half-renewed pair is reported, and the whole one replaces the old",
   Deno.writeTextFileSync(paths.cert, renewed.cert);
   files.reload();
   deepStrictEqual([files.current().cert, warnings], [old.cert, 1]);
-  Deno.writeTextFileSync(paths.key, renewed.key);
+  Deno.writeTextFileSync(paths.key, normalizeKey(renewed.key));
   files.reload();
   deepStrictEqual([files.current().cert, warnings], [renewed.cert, 1]);
 });
@@ -35,7 +36,7 @@ Deno.test("an HTTP client trusts the CA that replaces the one in its file", asyn
   const path = `${await makeFolder(cleanup)}/ca.pem`;
   const [old, renewed] = [await createAuthority(), await createAuthority()];
   const { cert, key } = await issue(renewed, "O=server");
-  const place = { hostname: "127.0.0.1", port: 0, onListen() {}, cert, key };
+  const place = { hostname: "127.0.0.1", port: 0, onListen() {}, cert, key: normalizeKey(key) };
   const { addr } = cleanup.use(Deno.serve(place, () => new Response("ok")));
   Deno.writeTextFileSync(path, old.cert);
   const client = cleanup.use(createReloadingClient(path));

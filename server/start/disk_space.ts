@@ -13,7 +13,6 @@ import { type DiskSpace, diskSpaceOf } from "../../base/disk.ts";
 import { formatError } from "../../base/errors.ts";
 import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { State } from "../../cosi/state/state.ts";
-import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, startReconcilers } from "./context.ts";
 import { stateFileOf } from "./store.ts";
 import type { WatchedStore } from "./store_health.ts";
@@ -35,10 +34,6 @@ export function watchDisks(
   audit: AuditLog | undefined,
 ): void {
   const directories = directoriesOf(context.config);
-  scrapedGauge(context.registry, {
-    name: "batuta_disk_space_low",
-    help: "Disks of the server with less than 10% and less than 4 GiB free",
-  }, (add) => add(findLowDisks(directories).length));
   const check = async (): Promise<void> => {
     await makeRoom(context.expendable);
     const auditError = audit?.error === undefined ? "" : formatError(audit.error);

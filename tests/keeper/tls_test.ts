@@ -141,5 +141,11 @@ stackTest(
     await assert.rejects(logInWith(own, "a.b.c"), { code: "unauthenticated" });
     await logInWith(own);
     assert.match(await soulctlIn(config, ["operator", "list"]), /admin/);
+
+    const trusted = `${stack.folder}/trusted.ca`;
+    Deno.copyFileSync(own.ca, trusted);
+    Deno.copyFileSync(foreign.ca, own.ca);
+    const renewed = { config, jwtFile, keeperUrl: url, ...foreign, ca: trusted };
+    await until("the renewed CA is used", () => logIn(renewed).then(() => true, () => false));
   },
 );

@@ -25,6 +25,7 @@ import { findOwnerWarnings } from "./owners.ts";
 import { replyOf } from "./reply.ts";
 import { requesterOf, tryChanges } from "./trial.ts";
 import type { PreviewContext } from "./context.ts";
+import { MAX_CHANGES } from "../../../controllers/changes/port.ts";
 
 export interface PreviewOptions extends DryRunOptions, ConfigSources {
   readonly talos: Pick<TalosApi, "tryConfiguration">;
@@ -90,5 +91,5 @@ export function createPreviewService(options: PreviewOptions): Service {
         authorizer.allow(call, "get", ref);
         return reply;
       }),
-  });
+  }, { maxItems: { preview: MAX_CHANGES, machineConfig: MAX_CHANGES } });
 }
