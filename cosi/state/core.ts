@@ -37,13 +37,14 @@ import type {
   UpdateOptions,
   WatchKindOptions,
   WatchOptions,
+  Writability,
   WriteOptions,
 } from "./state.ts";
 import { Tables } from "./tables.ts";
 import { waitForFinalizers } from "./wait_for_finalizers.ts";
 import { startPosition } from "./watch_start.ts";
 import { Watcher, type WatcherOptions } from "./watcher.ts";
-import { ALWAYS_WRITABLE, type Writability, WriteOutage } from "./write_outage.ts";
+import { ALWAYS_WRITABLE, WriteOutage } from "./write_outage.ts";
 
 /** The event history limits of each kind: enough for a burst from many machines. */
 const HISTORY: HistoryLimits = { events: 4096, bytes: 8 << 20 };

@@ -11,11 +11,11 @@
  * @module
  */
 
+import type { CodedError } from "../../base/errors.ts";
 import type { Slab } from "../../base/slab.ts";
 import type { Kind, Metadata, Phase, Ref } from "../resource.ts";
 import type { LabelQuery } from "./label_query.ts";
 import type { RawResource } from "./raw_resource.ts";
-import type { Writability } from "./write_outage.ts";
 
 /** Selects resources of a kind. */
 export interface Selection {
@@ -88,6 +88,14 @@ export interface UpdateOptions extends WriteOptions {
   readonly keepsVersion?: boolean;
   /** The write only appends one finalizer, and makes no other update stale. Not over gRPC. */
   readonly addsFinalizer?: boolean;
+}
+
+/** Tells whether the store accepts writes. */
+export interface Writability {
+  /** Why the store refuses writes; `undefined` while it accepts them. */
+  refusal(): CodedError | undefined;
+  /** Resolves when the store accepts writes. */
+  whenWritable(): Promise<void>;
 }
 
 /** Reads, writes and watches resources. */

@@ -13,7 +13,7 @@ import type { Clock } from "../../base/clock.ts";
 import { CodedError, codeOf, detailOf, formatError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Epoch } from "./bookmark.ts";
-import type { State, WriteOptions } from "./state.ts";
+import type { State, Writability, WriteOptions } from "./state.ts";
 import {
   BATCH_LIMITS,
   extendStore,
@@ -21,14 +21,6 @@ import {
   type StoreBatch,
   type StoreChange,
 } from "./store.ts";
-
-/** Tells whether the store accepts writes. */
-export interface Writability {
-  /** Why the store refuses writes; `undefined` while it accepts them. */
-  refusal(): CodedError | undefined;
-  /** Resolves when the store accepts writes. */
-  whenWritable(): Promise<void>;
-}
 
 /** The writability of a store that persists nothing. */
 export const ALWAYS_WRITABLE: Writability = {

@@ -33,7 +33,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
     RebootInProgress HelmHookRunning
-    WaitingForCanary WaitingForProbeBaseline
+    WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
     WaitingForProviderPowerOn WaitingForProviderWipe WaitingForProvisionedMachines
@@ -64,6 +64,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
     ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
+    StateNotWritable AuditLogNotWritable DiskSpaceLow
     DrainTimedOut RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed

@@ -142,7 +142,7 @@ async function run(): Promise<void> {
     spec: { data },
   });
   await state.teardown(refOf(MachineSetNode, worker.uuid));
-  let stranger: EmulatedMachine | undefined;
+  let newMachine: EmulatedMachine | undefined;
   await inOutage(async () => {
     const [calls, logged] = [changingCalls(), server.logLines.length];
     if (kind === "sqlite") {
@@ -154,7 +154,7 @@ async function run(): Promise<void> {
       await site.fillStore();
     }
     const before = kind === "sqlite" ? changingCalls() : calls;
-    const { uuid } = stranger = boot();
+    const { uuid } = newMachine = boot();
     await plane.powerOff();
     plane.powerOn();
     await until("the KMS has unlocked the disks", () => isUnlocked(plane));
@@ -177,7 +177,7 @@ async function run(): Promise<void> {
   });
   await until(
     "the new machine has joined",
-    async () => !!await findResource(state, Link, stranger?.uuid ?? ""),
+    async () => !!await findResource(state, Link, newMachine?.uuid ?? ""),
   );
   if (kind !== "etcd") {
     await until("the audit log has the unlocking", async () => {
