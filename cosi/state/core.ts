@@ -80,11 +80,7 @@ export interface StateCore extends State {
   isFenced(): boolean;
 }
 
-/**
- * Opens the state and loads the whole store.
- *
- * If the store cannot be read, closes the store and rethrows its error.
- */
+/** Opens the state and loads the whole store. If that fails, closes the store and rethrows. */
 export function openState(options: StateOptions & LoadOptions<StateCore>): Promise<StateCore> {
   const { clock = systemClock, log = silentLogger, onFailure = () => {} } = options;
   const outage = new WriteOutage(options.store, { clock, log, onFailure });
