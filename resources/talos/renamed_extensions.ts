@@ -2,6 +2,8 @@
 
 /** Finds the name under which an image factory offers an extension that was renamed. @module */
 
+import { findNearest } from "../../base/nearest.ts";
+
 /** Former names, or the names that machines report, and the catalog names; without the vendor. */
 const RENAMED: ReadonlyMap<string, string> = new Map([
   ["amdgpu-firmware", "amdgpu"],
@@ -37,4 +39,10 @@ export function findExtensions(requested: string, offered: readonly string[]): s
     if (found.length > 0) return found;
   }
   return [];
+}
+
+/** The offered extension that a misspelled name may mean, without its vendor. */
+export function findNearestExtension(name: string, offered: readonly string[]): string | undefined {
+  const short = (full: string) => full.replace(/.*\//, "");
+  return findNearest(short(name), offered.map(short));
 }

@@ -41,6 +41,7 @@ import { planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
 import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
+import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {
@@ -89,9 +90,10 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
     isDecryptedSecret(change.ref)
       ? trySecret(authorizer, caller, dryRun.overlay, change)
       : tryRepeatable(dryRun, change);
+  const fetchExtensions = (talos: string) => options.policy.settle?.(TalosExtensions.type, talos);
   const predict = ({ context }: Trial) =>
     forecast(
-      { ...context, kubernetes: options.kubernetes, generatingMs: GENERATING_MS },
+      { ...context, kubernetes: options.kubernetes, fetchExtensions, generatingMs: GENERATING_MS },
       configs,
       talos,
       () => checkJoiningMachines(context, configs),

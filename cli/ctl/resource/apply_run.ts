@@ -7,6 +7,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { usageError } from "../../usage.ts";
 import { confirmChanges, confirmDisruption } from "../plan/ask.ts";
@@ -139,8 +140,9 @@ async function applyFiles(
   warnOfRisks(plan);
   for (const { ref, text, isWarning } of plan.preview?.actions ?? []) {
     // These warnings point to mistakes in the files; the others describe the rollout.
-    const isAboutFile = ref?.type === ConfigPatch.type ||
-      ref?.type === KubernetesManifestGroup.type;
+    const isAboutFile = [ConfigPatch, KubernetesManifestGroup, ExtensionsConfiguration].some((
+      { type },
+    ) => type === ref?.type);
     if (isWarning && isAboutFile) console.error(`batuta: warning: ${text}`);
   }
 }

@@ -3,7 +3,6 @@
 /** Adds and removes system extensions, after a check against the image factory. @module */
 
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
 import { ctl } from "../../../base/shell.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
@@ -16,7 +15,10 @@ import {
 } from "../../../resources/labels.ts";
 import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
-import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";
+import {
+  findExtensions,
+  findNearestExtension,
+} from "../../../resources/talos/renamed_extensions.ts";
 import { extensionNames } from "../../../resources/talos/upgrade_rules.ts";
 import { extensionsIdOf, targetOf } from "../../../templates/ids.ts";
 import type { Pairs } from "../../../templates/model.ts";
@@ -44,9 +46,8 @@ export function offeredNames(
   return extensionNames(names).map((name) => {
     const [found, ...others] = findExtensions(name, offered);
     if (found !== undefined && others.length === 0) return found;
-    const short = (full: string) => full.replace(/.*\//, "");
     const nearest = found === undefined
-      ? findNearest(short(name), offered.map(short))
+      ? findNearestExtension(name, offered)
       : [found, ...others].join('" or "');
     throw new CodedError(
       "notFound",

@@ -59,6 +59,8 @@ export interface PreviewContext {
   readonly generatingMs?: number;
   /** Finds the storage operators of a cluster. */
   readonly kubernetes?: Pick<KubernetesApi, "list"> | undefined;
+  /** Stores the TalosExtensions of a version, unless they are fresh. */
+  readonly fetchExtensions?: (talos: string) => Promise<void> | undefined;
   /** Yields to the event loop. Throws if the call was cancelled or has timed out. */
   pause(): Promise<void>;
 }

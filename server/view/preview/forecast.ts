@@ -30,6 +30,7 @@ import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictDisruptions } from "./disruptions.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
+import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
 
 type Answered = Difference & DryRunResult;
@@ -79,6 +80,7 @@ export async function forecast(
     ...predictVerification(context, answered),
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictUpgradeChecks(context),
+    ...await predictUnknownExtensions(context),
   ];
   all.push(...predictUntested(context, all), ...await predictDisruptions(context, all));
   const predicted = [
