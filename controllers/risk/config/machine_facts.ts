@@ -24,6 +24,8 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
@@ -272,10 +274,13 @@ export const PENDING_CONFIG_RISKS: Input<TypesOf<typeof OF_MEMBERS>, LocatedRisk
   async read(cluster, reader) {
     const found: LocatedRisk[] = [];
     for (const member of await OF_MEMBERS.members.read(cluster, reader)) {
-      const { id, phase } = member.metadata;
+      const { id } = member.metadata;
       const config = (await reader.find(ClusterMachineConfig, id))?.spec.data;
       const status = await reader.find(ClusterMachineConfigStatus, id);
-      if (config === undefined || phase !== "running" || isApplied(config, status)) continue;
+      if (config === undefined || isApplied(config, status)) continue;
+      // A leaving machine often loses its patches, and gets no further configuration.
+      const node = await reader.find(MachineSetNode, id);
+      if (isBeingRemoved(member.metadata, node?.metadata)) continue;
       await longLoops.pause();
       const risks = await readConfigRisks(member, config, status, reader);
       found.push(...risks.map((risk) => ({ risk, machines: [id] })));
