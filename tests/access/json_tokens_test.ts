@@ -79,6 +79,8 @@ Deno.test("the JSON API with accounts", async (test) => {
       ["DELETE /resources/configpatches/p"],
       ["POST /changes", { changes: [{ operation: "DELETE", ref }] }],
       ["POST /clusters/a/backup"],
+      ["POST /clusters/a/scale", { set: "gpu", createSet: true }],
+      ["POST /clusters/a/upgrade", { retry: true }],
       ["POST /clusters/a/kubeconfig", { breakGlass: true }],
       [`POST /history/${change?.number}/revert`],
     ];
@@ -96,6 +98,11 @@ Deno.test("the JSON API with accounts", async (test) => {
     await owner.expect(403, "GET /explain/clusters/b");
     await batuta.patch("configpatches", "p", { spec: { data: "machine: {}" } });
     const [latest] = (await batuta.call("batuta.HistoryService/ListChanges", { id: "p" })).changes;
+    const { resources } = await batuta.scale("a", { set: "gpu", createSet: true }, {
+      dryRun: true,
+    });
+    deepEqual(resources.map(({ ref, outcome }) => [ref?.id, outcome]), [["a-gpu", "created"]]);
+    equal((await batuta.upgrade("a", { retry: true })).resources[0]?.outcome, "updated");
     equal((await batuta.revert(latest?.number ?? "")).outcome, "updated");
     deepEqual((await batuta.get("configpatches", "p")).spec, patchOf("a").spec);
   });

@@ -95,6 +95,8 @@ Deno.test("the JSON API", async (test) => {
         [404, /did you mean .*Reboot/, "POST /rpc/batuta.MachineOperationService/reboot"],
         [404, /does not exist/, "GET /clusters/missing/progress"],
         [404, /does not exist/, "POST /clusters/missing/backup"],
+        [404, /does not exist/, "POST /clusters/missing/scale", { workers: 1 }],
+        [400, /as in the URL/, "POST /clusters/a/upgrade", { cluster: "b" }],
         [405, /use GET, PUT, PATCH, DELETE/, `POST ${path}`, { spec }],
         [413, /limit of 4096 KiB/, put, " ".repeat((4 << 20) + 1)],
       ];
