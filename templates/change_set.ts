@@ -72,6 +72,9 @@ export interface SyncOptions {
   readonly pinsVersions?: boolean;
 }
 
+/** The workers that change their set in place, and their new sets. */
+type Moves = Readonly<Record<"machines" | "sets", Set<string>>>;
+
 function isRunning({ phase }: Metadata): boolean {
   return phase === "running";
 }
@@ -100,9 +103,13 @@ function releaseOf({ metadata, protoSpec }: StoredResource): TemplateChange[] {
 /**
  * Creates and updates come before deletions, so that a cluster grows before it shrinks. The changes
  * of all patches are adjacent, so that the server commits them together: a renumbered patch must
- * never apply twice or not at all.
+ * never apply twice or not at all. For the same reason, moved machines are among the patches, which
+ * may follow them to their new set.
  */
-function rankOf({ verb, resource: { metadata } }: TemplateChange): number {
+function rankOf({ verb, resource: { metadata } }: TemplateChange, moved: Moves): number {
+  const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
+  if (metadata.type === MachineSetNode.type && moved.machines.has(metadata.id)) return patchRank;
+  if (metadata.type === MachineSet.type && moved.sets.has(metadata.id)) return patchRank - 0.5;
   const rank = TEMPLATE_TYPES.indexOf(typeOf(metadata));
   const isLate = verb === "delete" && metadata.type !== ConfigPatch.type;
   return isLate ? 2 * TEMPLATE_TYPES.length - rank : rank;
@@ -111,6 +118,7 @@ function rankOf({ verb, resource: { metadata } }: TemplateChange): number {
 class Comparison {
   readonly changes: TemplateChange[] = [];
   readonly wipes: Wipe[] = [];
+  readonly moved: Moves = { machines: new Set(), sets: new Set() };
   readonly kept: Ref[] = [];
   readonly waitsFor = new Map<string, Metadata>();
   readonly faults: Fault[] = [];
@@ -151,7 +159,7 @@ class Comparison {
   }
 
   /** A worker changes its set in place, unless either set is being deleted already. */
-  #moves(node: Metadata, listedIn: string | undefined): boolean {
+  #moves(node: Metadata, listedIn: string): boolean {
     const sets = [node.labels[LABEL_MACHINE_SET], listedIn];
     const isWorker = [node, this.#wanted.get(keyOf(node))?.metadata].every((each) =>
       each && !isControlPlane(each)
@@ -179,7 +187,11 @@ class Comparison {
       const hasClass = wantedSet && fromBinary(MachineSet.schema, wantedSet).machineAllocation;
       const stays = listedIn === undefined ? Boolean(hasClass) : listedIn === set;
       const leavingSet = this.#leaving.get(set);
-      if (this.#moves(metadata, listedIn)) continue;
+      if (listedIn !== undefined && this.#moves(metadata, listedIn)) {
+        this.moved.machines.add(metadata.id);
+        this.moved.sets.add(listedIn);
+        continue;
+      }
       const isKept = listedIn === set && isRemovalCancelable(metadata);
       if ((stays && isRunning(metadata) || isKept) && leavingSet === undefined) continue;
       this.#leaving.set(metadata.id, metadata);
@@ -312,7 +324,7 @@ export function planSync(
   comparison.removeMembers();
   for (const resource of resources) comparison.write(resource, options);
   for (const stored of existing.values()) comparison.removeUnwanted(stored, options);
-  const { changes, wipes, kept, waitsFor, faults, record, postponed } = comparison;
+  const { changes, wipes, kept, waitsFor, faults, record, postponed, moved } = comparison;
   if (faults.length > 0) throw faultError(faults);
   // New entries are written first and old ones dropped last, so an interrupted sync loses none.
   const final = recordOf([...entriesOf(resources), ...postponed]);
@@ -320,16 +332,17 @@ export function planSync(
   // The changes of one machine are adjacent, in case a store has to split the commit.
   const targets = ({ resource }: TemplateChange) => targetOf(resource.metadata.labels);
   const sorted = [...changes, ...recordChange(cluster, record, during)].sort((a, b) =>
-    rankOf(a) - rankOf(b) || Number(targets(a) > targets(b)) - Number(targets(a) < targets(b))
+    rankOf(a, moved) - rankOf(b, moved) ||
+    Number(targets(a) > targets(b)) - Number(targets(a) < targets(b))
   );
   // Secrets are next to the patches, so that the server commits their new values together.
   const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
   return {
     cluster,
     changes: [
-      ...sorted.filter((change) => rankOf(change) < patchRank),
+      ...sorted.filter((change) => rankOf(change, moved) < patchRank),
       ...secretWrites(template),
-      ...sorted.filter((change) => rankOf(change) >= patchRank),
+      ...sorted.filter((change) => rankOf(change, moved) >= patchRank),
       ...secretDeletions(cluster, existing, changes),
       ...recordChange(cluster, during, final),
     ],

@@ -188,6 +188,17 @@ Deno.test("renaming a set moves its workers before the old set and its patches g
   ]);
 });
 
+Deno.test("a patch that follows its workers to a new set is written next to their move", async () => {
+  const patches = `patches: [{idOverride: p, ${PATCH}}]\n`;
+  const state = await synced(BASE + patches);
+  deepStrictEqual(lines(await state.plan(`${BASE}name: big\n${patches}`)), [
+    "create MachineSet c-big",
+    "update MachineSetNode m2",
+    "update ConfigPatch p",
+    "delete MachineSet c-workers",
+  ]);
+});
+
 Deno.test("a worker of a set that is being deleted joins its new set after its wipe", async () => {
   const before = `${BASE}patches: [{idOverride: p, ${PATCH}}]\n`;
   const after = `${BASE}name: big\n`;

@@ -20,6 +20,8 @@ import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import { describeRef } from "../../cosi/state/rules.ts";
 import type { ResourceDraft, State } from "../../cosi/state/state.ts";
 import type { Problem } from "../../proto/gen/batuta/preview_pb.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { isMove } from "../../resources/cluster/node_move_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { hasSameContent } from "../api/dry_run.ts";
 import { createRemovals } from "../api/removals.ts";
@@ -106,7 +108,7 @@ async function writeAll(run: Run, steps: readonly Step[]): Promise<WriteResult> 
 /**
  * Consecutive config patches are submitted together, so that they share a commit and machines do
  * not get the configurations in between. No rule of a patch depends on another patch. New values of
- * secrets join them. New secrets come first, because a patch is refused without its secrets.
+ * secrets, and moves between sets, join them. New secrets come first, because a patch is refused without its secrets.
  */
 function batchesOf(steps: readonly Step[]): Step[][] {
   const batches: Step[][] = [];
@@ -116,6 +118,8 @@ function batchesOf(steps: readonly Step[]): Step[][] {
   if (newSecrets.length > 0) batches.push(newSecrets);
   for (const step of steps.filter((step) => !isNewSecret(step))) {
     const isPatch = step.ref.type === ConfigPatch.type ||
+      step.ref.type === MachineSetNode.type &&
+        isMove(step.replaced?.metadata, step.draft?.metadata) ||
       isDecryptedSecret(step.ref) && step.draft !== undefined;
     if (!isPatch || patches.has(step.ref.id)) patches.clear();
     if (patches.size === 0) batches.push([]);

@@ -102,7 +102,7 @@ Deno.test("the JSON API with accounts", async (test) => {
       dryRun: true,
     });
     deepEqual(resources.map(({ ref, outcome }) => [ref?.id, outcome]), [["a-gpu", "created"]]);
-    equal((await batuta.upgrade("a", { retry: true })).resources[0]?.outcome, "updated");
+    equal((await batuta.upgrade("a", {})).resources[0]?.outcome, "unchanged");
     equal((await batuta.revert(latest?.number ?? "")).outcome, "updated");
     deepEqual((await batuta.get("configpatches", "p")).spec, patchOf("a").spec);
   });

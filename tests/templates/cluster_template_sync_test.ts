@@ -56,7 +56,7 @@ async function startWorkspace() {
     machines,
     save,
     /** Saves the template. Each argument is inserted at the start of a list or a document. */
-    write: ({ patches = "", manifests = "", workers = "" } = {}) =>
+    write: ({ patches = "", manifests = "", workers = "", worker = machines[1]?.uuid } = {}) =>
       save(
         "site/t.yaml",
         `kind: Cluster
@@ -73,7 +73,7 @@ kind: ControlPlane
 machines: [${machines[0]?.uuid}]
 ---
 kind: Workers
-${workers}machines: [${machines[1]?.uuid}]
+${workers}machines: [${worker}]
 patches:
 ${NAMES}`,
       ),
@@ -191,16 +191,23 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     await site.ctl("template sync --prune -f site/t.yaml");
     await assertNoDiff(site);
   },
-  "renaming a worker set needs consent, and then moves its machine": async (site) => {
+  "renaming a worker set keeps its machine": async (site) => {
     await site.write({ manifests: INSERTED.manifests, workers: "name: big\n" });
-    match(await site.ctl("template sync -f site/t.yaml", 1), /only renamed[^]*--allow-wipe/);
-    doesNotMatch((await patchIds(site)).join(), /big/);
-    await site.ctl("template sync --allow-wipe -f site/t.yaml");
+    match(await site.ctl("template sync -f site/t.yaml"), /shop-big, without a wipe/);
+    doesNotMatch((await patchIds(site)).join(), /workers/);
     const nodes = await listResources(site.state, MachineSetNode);
     deepStrictEqual(nodes.map(({ metadata }) => metadata.labels[LABEL_MACHINE_SET]).sort(), [
       "shop-big",
       "shop-control-planes",
     ]);
+    deepStrictEqual(callsOf(site, "Reset"), [0, 0]);
+    await assertNoDiff(site);
+  },
+  "removing a worker needs consent": async (site) => {
+    await site.write({ manifests: INSERTED.manifests, workers: "name: big\n", worker: "" });
+    match(await site.ctl("template sync -f site/t.yaml", 1), /DATA LOSS[^]*--allow-wipe/);
+    strictEqual((await listResources(site.state, MachineSetNode)).length, 2);
+    await site.ctl("template sync --allow-wipe -f site/t.yaml");
     deepStrictEqual(callsOf(site, "Reset"), [0, 1]);
     await assertNoDiff(site);
   },

@@ -7,6 +7,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
@@ -52,6 +53,18 @@ Deno.test("a move keeps the MachineSetNode, and its plan has no wipe and no inst
     "Moves 1 machine to the new machine set a-gpu, without a wipe.",
   ]);
   strictEqual(peekResource(site.state, MachineSetNode, MACHINE)?.metadata.labels[SET], "a-gpu");
+});
+
+Deno.test("a move shares its commit with the patches that follow the machine", async () => {
+  await using site = await start();
+  const patch = (set: string) =>
+    put(ConfigPatch, "p", {
+      spec: { data: "machine: {}" },
+      labels: { [CLUSTER]: "a", [SET]: set },
+    });
+  strictEqual(await site.apply(patch("a-old")), "");
+  strictEqual(await site.apply(patch("a-new"), node("a-new")), "");
+  strictEqual(site.commits.at(-1), 2);
 });
 
 Deno.test("a worker moves only to a worker set of its cluster that has no class", async () => {

@@ -36,7 +36,14 @@ export function refusalOf({ plan, failure }: ApplyChangesReply): string {
 
 /** The accounts are "admin", "reader", and "other", who is an Operator of another cluster. */
 export async function startOperations() {
-  const state = await openState({ store: openMemoryStore() });
+  const commits: number[] = [];
+  const state = await openState({
+    store: {
+      ...openMemoryStore(),
+      immediate: false,
+      commit: ({ changes }) => Promise.resolve(void commits.push(changes.length)),
+    },
+  });
   for (const version of ["1.12.9", "1.13.2", "1.13.10"]) {
     const spec = { version, compatibleKubernetesVersions: KUBERNETES };
     await putResource(state, OfferedTalosVersion, { id: version, spec });
@@ -73,6 +80,8 @@ export async function startOperations() {
   return {
     state,
     book,
+    /** The number of resources in each commit. */
+    commits,
     preCheckProblems,
     apply: async (...changes: Change[]) => refusalOf(await changeSets.apply(changes, as("admin"))),
     run: async (request: MessageInitShape<typeof RunRequestSchema>, name = "admin") =>
