@@ -5,11 +5,14 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { findResource, findResources } from "../../cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { createClient } from "../../rpc/client.ts";
 import { ctl, within } from "../support/server_process.ts";
 import { answer } from "../support/answer.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
@@ -129,7 +132,22 @@ Deno.test("workers move between machine sets without a wipe", async (t) => {
     );
     await untilIn("one-plain", first.uuid);
     strictEqual(await findResource(state, MachineSet, "one-workers"), undefined);
+  });
+
+  await step("a commit moves a worker without a confirmation, and nothing was ever reset", async () => {
+    const template = await run(`template export --cluster ${CLUSTER}`);
+    await using repository = await createRepository();
+    await using git = await serveHttps(repository);
+    await repository.commit({ "cluster.yaml": template.replace("name: gpu\n", "name: fast\n") });
+    const { bootId, config } = second;
+    const sources = createClient(GitSourceService, server.channel);
+    const settings = { ...git.remote, hostKeys: [], intervalSeconds: 3600 };
+    await sources.add({ name: "fleet", settings, credentials: { password: GIT_PASSWORD } });
+    const { status } = await sources.sync({ name: "fleet" });
+    deepStrictEqual([status?.confirmation, status?.errors], ["", []]);
+    await untilIn("one-fast", second.uuid);
     await run(`cluster status ${CLUSTER} --wait --timeout 2m`);
+    deepStrictEqual([second.bootId, second.config], [bootId, config]);
     deepStrictEqual([first, second].map(({ calls }) => calls.get("Reset")), [undefined, undefined]);
   });
 });
