@@ -34,7 +34,6 @@ export interface RuleContext {
   /** Validators by kind of text. Each returns an error message, or `undefined` for valid text. */
   readonly problemOf: Readonly<
     Record<
-      | "patch"
       | "labelSelector"
       | "diskSelector"
       | "job"
@@ -45,7 +44,7 @@ export interface RuleContext {
       | "account"
       | "caBundle",
       (text: string) => string | undefined
-    >
+    > & { patch(text: string, talosVersion: string | undefined): string | undefined }
   >;
 }
 

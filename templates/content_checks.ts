@@ -12,9 +12,12 @@ import type { Described } from "./model.ts";
 import { type PatchProblem, patchProblems } from "../talos/config/patch/problems.ts";
 
 /** The errors in a patch. */
-export function checkPatch(text: string): readonly PatchProblem[] {
+export function checkPatch(text: string, talosVersion?: string): readonly PatchProblem[] {
   if (text.trim() === "") return [{ message: "the patch is empty" }];
-  return patchProblems(text).map((each) => ({ ...each, message: oneLine(each.message).trim() }));
+  return patchProblems(text, talosVersion).map((each) => ({
+    ...each,
+    message: oneLine(each.message).trim(),
+  }));
 }
 
 /** The errors in the manifests of a group. */

@@ -157,7 +157,7 @@ class Renderer {
       : "";
     for (
       const { message, line } of [
-        ...checkPatch(content.text),
+        ...checkPatch(content.text, this.#cluster.talos?.version),
         ...checkSecrets(content.text, listing),
       ]
     ) {

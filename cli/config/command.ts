@@ -113,12 +113,12 @@ function generateCommand(): CommandUnknownOpts {
       if (flags.input !== undefined) return await runInput(flags.input, "generate");
       const { runOperation } = await import("../../talos/config/operation.ts");
       const { stdout } = await runOperation(toOperation("generate", flags), readText);
-      const { parsePatch, patchConfig, refuseEmpty } = await import(
+      const { parsePatchFile, patchConfig } = await import(
         "../../talos/config/patch/patch.ts"
       );
       const patches = (flags.patch ?? []).map((file) => {
         const text = readText(file);
-        return inFile(file, () => refuseEmpty(parsePatch(text)));
+        return inFile(file, () => parsePatchFile(text));
       });
       writeOutput(patchConfig(stdout, patches));
     }));
@@ -164,12 +164,10 @@ function patchCommand(): CommandUnknownOpts {
         if (flags.check === true) {
           patches.forEach((text, i) => inFile(files[i], () => checkUserPatch(text)));
         }
-        const { parsePatch, patchConfig, refuseEmpty } = await import(
+        const { parsePatchFile, patchConfig } = await import(
           "../../talos/config/patch/patch.ts"
         );
-        const parsed = patches.map((text, i) =>
-          inFile(files[i], () => refuseEmpty(parsePatch(text)))
-        );
+        const parsed = patches.map((text, i) => inFile(files[i], () => parsePatchFile(text)));
         writeOutput(patchConfig(base, parsed));
       }),
     );

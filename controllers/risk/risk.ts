@@ -22,6 +22,7 @@ import {
 } from "../../proto/gen/batuta/risk_pb.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
+  ADMIN_MARK,
   describeRisk,
   RISK_HASH_LENGTH,
   RiskAcknowledgement,
@@ -38,6 +39,8 @@ export interface Risk {
   readonly isCertain: boolean;
   /** It waits for an acknowledgement also on a server that otherwise only warns. */
   readonly isStrict?: boolean;
+  /** An Operator cannot acknowledge it. */
+  readonly needsAdmin?: boolean;
   /**
    * Identifies the change, such as an old and a new value. It must be the same on every machine that
    * gets the change, in the preview, and until the change is complete.
@@ -101,7 +104,9 @@ export function assessRisks(found: readonly LocatedRisk[], acceptance: Acceptanc
   for (const { risk, machines } of found) {
     const { reason: { code, message }, advice, isCertain, change } = risk;
     const hash = createHash("sha256").update(JSON.stringify([cluster, code, isCertain, change]));
-    const id = `${cluster}-${hash.digest("hex").slice(0, RISK_HASH_LENGTH)}`;
+    const id = `${cluster}-${risk.needsAdmin ? ADMIN_MARK : ""}${
+      hash.digest("hex").slice(0, RISK_HASH_LENGTH)
+    }`;
     const verdict = verdictOf(risk, id, acceptance);
     const merged = byId.get(id) ??
       create(RiskSchema, { id, cluster, code, message, advice, verdict });

@@ -21,7 +21,12 @@ import { rebootingChanges, sameConfig } from "./config_change.ts";
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { countCall } from "../machine_core.ts";
 import { publishConfig } from "../network/network.ts";
-import { hasFullMaintenanceApi, isRecentTalos } from "../versions.ts";
+import { hasFullMaintenanceApi, isRecentTalos, NEWER_DOCUMENT } from "../versions.ts";
+import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { notRegistered } from "../../talos/config/config_load.ts";
+import { parseDocuments } from "../../talos/config/documents.ts";
+import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
+import { isUnknownKind } from "../../talos/config/schema/unknown_document.ts";
 
 /** The outcome of an accepted request. */
 interface ApplyDecision {
@@ -80,7 +85,9 @@ interface CheckedConfig {
 /** Rejects the configurations that Talos rejects, and reports all errors at once. */
 function checkConfig(boot: Boot, text: string): CheckedConfig {
   const findings = validateConfig(text, { talosVersion: boot.version, mode: "metal" });
-  const unread = findings.find(({ severity, source }) => severity === "error" && source === "text");
+  const unread =
+    findings.find(({ severity, source }) => severity === "error" && source === "text") ??
+      refusalOfNewer(text);
   if (unread !== undefined) {
     // Up to Talos 1.12, a parse error has no gRPC status code.
     throw new CodedError(
@@ -89,7 +96,9 @@ function checkConfig(boot: Boot, text: string): CheckedConfig {
     );
   }
   const messagesOf = (wanted: "error" | "warning"): string[] =>
-    findings.filter(({ severity }) => severity === wanted).map(({ message }) => message);
+    findings.filter(({ severity, source }) => severity === wanted && source !== "text").map((
+      { message },
+    ) => message);
   const errors = messagesOf("error");
   if (errors.length > 0) {
     const noun = errors.length === 1 ? "error" : "errors";
@@ -104,6 +113,17 @@ function checkConfig(boot: Boot, text: string): CheckedConfig {
     throw new CodedError("invalidArgument", "a configured machine takes no partial configuration");
   }
   return { config, warnings: messagesOf("warning") };
+}
+
+/** Like Talos, the message has the values of unknown keys. */
+function refusalOfNewer(text: string): { readonly message: string } | undefined {
+  for (const { kind, value } of parseDocuments(text).filter(({ kind }) => isUnknownKind(kind))) {
+    if (kind !== NEWER_DOCUMENT.kind) return { message: notRegistered(kind, MAIN_KIND) };
+    const unknown = Object.entries(value).filter(([key]) => !NEWER_DOCUMENT.fields.includes(key));
+    if (unknown.length === 0) continue;
+    const keys = writeYaml(Object.fromEntries(unknown) as YamlValue);
+    return { message: `unknown keys found during decoding:\n${keys}` };
+  }
 }
 
 /** Decides how to apply a valid configuration. Has no side effects. */

@@ -22,6 +22,8 @@ export interface ClusterSources extends ImageSources {
   readonly formerFactory?: string;
   /** The cluster came from a server with another factory or installer, and keeps those. */
   readonly isFromOtherServer?: true;
+  /** The machines load the kernel module `bridge`, which pod networks on ALT Orchestra need. */
+  readonly loadsBridge?: true;
 }
 
 type Annotated = { readonly metadata: Pick<Metadata, "annotations"> } | undefined;
@@ -42,7 +44,7 @@ export function sourcesOf(
 
 /** Whether a cluster already uses the server's sources. */
 export function isSameSources(pinned: ClusterSources, offered: ClusterSources): boolean {
-  const { formerFactory: _, isFromOtherServer: __, ...own } = pinned;
+  const { formerFactory: _, isFromOtherServer: __, loadsBridge: ___, ...own } = pinned;
   return formatSources(own) === formatSources(offered);
 }
 
@@ -58,10 +60,11 @@ export function decideSources(
 ): ClusterSources | undefined {
   const offered = sourcesOf(features);
   if (offered === undefined) return sourcesOf(version);
+  const bridge = offered.distribution === "alt" && { loadsBridge: true as const };
   if (version === undefined) {
     // The patches of an imported cluster are differences from upstream's configuration.
     const upstream = { kubernetesRegistry: "", discoveryEndpoint: "", credentialsRevision: 0 };
-    return isImporting({ annotations }) ? { ...offered, ...upstream } : offered;
+    return isImporting({ annotations }) ? { ...offered, ...upstream } : { ...offered, ...bridge };
   }
   const pinned = sourcesOf(version) ?? sourcesOf(features, ANNOTATION_UNPINNED_IMAGE_SOURCES) ??
     offered;
@@ -70,7 +73,9 @@ export function decideSources(
     const formerFactory = pinned.factory === offered.factory
       ? pinned.formerFactory
       : pinned.factory;
-    return formerFactory === undefined ? offered : { ...offered, formerFactory };
+    // A cluster that used ALT Orchestra without the module keeps its configuration.
+    const gains = pinned.loadsBridge || pinned.distribution !== "alt";
+    return { ...offered, ...formerFactory !== undefined && { formerFactory }, ...gains && bridge };
   }
   // Without `distribution`, the two `imageFactory` keys apply to all clusters. Credentials must not
   // follow to another factory.

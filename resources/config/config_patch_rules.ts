@@ -8,7 +8,7 @@
 
 import { isSameBytes } from "../../base/bytes.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Refuse } from "../../cosi/resource.ts";
+import type { Metadata, Refuse } from "../../cosi/resource.ts";
 import type { ConfigPatchSpec, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
   LABEL_CLUSTER,
@@ -22,6 +22,10 @@ import { ConfigPatchRequest } from "../provider/config_patch_request.ts";
 import { defineRules, onWrite, requireLabel, type Rule, type RuleContext } from "../rules.ts";
 import { ConfigPatch } from "./config_patch.ts";
 import { checkSecrets } from "./secret_rules.ts";
+import { compareNames } from "../../base/words.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { talosOf } from "../talos/compatibility.ts";
+import { OfferedTalosVersion } from "../talos/talos_version.ts";
 
 const checkScope: Rule<typeof ConfigPatchSpecSchema> = ({ metadata }, refuse) => {
   const has = (name: string): boolean => Object.hasOwn(metadata.labels, name);
@@ -52,12 +56,23 @@ function isSameContent(one: ConfigPatchSpec, other: ConfigPatchSpec): boolean {
   return one.data === other.data && isSameBytes(one.compressedData, other.compressedData);
 }
 
-const checkContent: Rule<typeof ConfigPatchSpecSchema> = ({ spec, stored }, refuse, context) => {
+/** The Talos of the patch's cluster. Without one, any offered release may come to get the patch. */
+function talosOfPatch({ labels }: Metadata, { find, list }: RuleContext): string | undefined {
+  const version = find(Cluster, labels[LABEL_CLUSTER] ?? "")?.spec.talosVersion;
+  if (version === undefined) {
+    return list(OfferedTalosVersion).map(talosOf).sort(compareNames).at(-1);
+  }
+  const offer = find(OfferedTalosVersion, version);
+  return offer ? talosOf(offer) : version;
+}
+
+const checkContent: Rule<typeof ConfigPatchSpecSchema> = (change, refuse, context) => {
+  const { metadata, spec, stored } = change;
   // Unchanged content is not validated again.
   if (stored !== undefined && isSameContent(stored.spec, spec)) return;
   const text = textOf(spec, refuse, context);
   if (text === undefined) return;
-  const problem = context.problemOf.patch(text);
+  const problem = context.problemOf.patch(text, talosOfPatch(metadata, context));
   if (problem !== undefined) refuse("spec.data", problem);
 };
 

@@ -55,6 +55,10 @@ export const DoctorReason = defineReasons({
     "The cluster's Talos or Kubernetes is deprecated, not offered, incompatible with the other, or too old for fixes.",
     "Upgrade the cluster, one step after another.",
   ),
+  TalosNewerThanServer: finding(
+    "A cluster or the image factory has a Talos release that is newer than this Batuta.",
+    "Upgrade Batuta.",
+  ),
   RecommendedSettingOff: finding(
     "The server lacks a safer setting that `batuta init` turns on for new servers.",
     "Set the key on the server's host, and restart the server.",

@@ -113,6 +113,10 @@ export const RiskReason = defineReasons({
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
     "Add the objects again or move them to another group, or acknowledge the risk.",
   ),
+  UnknownConfigDocument: risk(
+    "The configuration has a document that is newer than this Batuta, so only the machine can check it.",
+    "Upgrade Batuta, or let an Admin acknowledge the risk.",
+  ),
   UnusableConfigValue: risk(
     "Talos would accept a value, and then ignore it or fail when it uses it.",
     "Correct the value in the config patch.",

@@ -57,9 +57,17 @@ export const RiskPolicy = defineResource({
 /** The number of hexadecimal digits that follow the cluster's name in a risk's ID. */
 export const RISK_HASH_LENGTH = 10;
 
+/** Precedes those digits if only an Admin may acknowledge the risk. */
+export const ADMIN_MARK = "admin";
+
+/** Whether only an Admin may acknowledge the risk with this ID. */
+export function isAdminRisk(id: string): boolean {
+  return id.slice(0, -RISK_HASH_LENGTH).endsWith(`-${ADMIN_MARK}`);
+}
+
 /** The cluster that a risk's ID names; `undefined` if the text is not such an ID. */
 export function clusterOfRisk(id: string): string | undefined {
-  return new RegExp(`^(.+)-[0-9a-f]{${RISK_HASH_LENGTH}}$`).exec(id)?.[1];
+  return new RegExp(`^(.+)-(?:${ADMIN_MARK})?[0-9a-f]{${RISK_HASH_LENGTH}}$`).exec(id)?.[1];
 }
 
 /** The risks of a preview that must be acknowledged before its changes are written. */
@@ -79,7 +87,7 @@ export function describeRisk(
   { id, message, advice, verdict }: Pick<Risk, "id" | "message" | "advice" | "verdict">,
 ): string {
   const alternative = verdict === RiskVerdict.UNACKNOWLEDGED
-    ? `, or run "${sh`batuta ctl risk acknowledge ${id}`}"`
+    ? `, or ${isAdminRisk(id) ? "let an Admin " : ""}run "${sh`batuta ctl risk acknowledge ${id}`}"`
     : "";
   return `${message}; ${advice}${alternative}`;
 }

@@ -60,6 +60,7 @@ const EXTRA_COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
   MachineStatusSnapshots: { stage: ".machinestatus.stage", ready: ".machinestatus.status.ready" },
   NodeUniqueTokenStatuses: { state: ".state" },
+  TalosVersions: { notice: ".notice" },
 };
 
 /** The columns of a type. An unknown type gets only the columns that the server declares. */

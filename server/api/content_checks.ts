@@ -35,8 +35,10 @@ import { validateBySchema } from "./provider_schemas.ts";
 import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 
 const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
-  patch: (text) =>
-    refusalOf(() => checkUserPatch(text)) ?? refusalOf(() => rejectPaddedAddresses(text)) ??
+  patch: (text, talosVersion) =>
+    refusalOf(() => checkUserPatch(text, talosVersion)) ?? refusalOf(() =>
+      rejectPaddedAddresses(text)
+    ) ??
       refusalOf(() => rejectPlaceholders(text)),
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,

@@ -26,6 +26,7 @@ import { prepareSchemas } from "./provider_schemas.ts";
 import { withReleasedAnnotations } from "./released_annotations.ts";
 import { withRunAs } from "./run_as.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
+import { isAdminRisk, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 
 export interface PolicyOptions {
   readonly authorizer: Authorizer;
@@ -73,6 +74,9 @@ export function createPolicy(
     },
     check(verb, target, caller, draft) {
       authorizer.allow(caller, verb, target, draft, state);
+      if (draft?.metadata.type === RiskAcknowledgement.type && isAdminRisk(draft.metadata.id)) {
+        authorizer.require(authorizer.principalOf(caller), "Admin");
+      }
       if (!isRead(verb)) checkContent(verb, target, draft && corrected(draft));
       if (draft !== undefined) checkImportedSecrets(draft);
     },

@@ -12,6 +12,8 @@ import { REDACTED } from "../../base/redact.ts";
 import { redactTree } from "../../base/redact_tree.ts";
 import { parseValues } from "../../lang/yaml/value.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
+import { redactUnknown } from "../../talos/config/redact_unknown.ts";
+import { isUnknownDocument } from "../../talos/config/schema/unknown_document.ts";
 
 /** Each pattern has one capture group: the text before the secret, which is kept. */
 const PATTERNS: readonly RegExp[] = [
@@ -42,10 +44,32 @@ export function redactText(text: string, known: readonly string[]): string {
   );
 }
 
+function withoutUnknownValues(document: unknown, key?: string): unknown {
+  return isUnknownDocument(document) ? redactUnknown(Object(document), key) : document;
+}
+
+/**
+ * Redacts the Talos documents of unknown kinds in a patch. A patch without any keeps its text.
+ *
+ * @param key A secret. Under one key, the masks of different values differ.
+ */
+export function redactUnknownDocuments(text: string, key: string): string {
+  try {
+    const documents = parseValues(text);
+    if (!documents.some(isUnknownDocument)) return text;
+    return documents.map((each) => stringify(withoutUnknownValues(each, key), { lineWidth: 0 }))
+      .join("---\n");
+  } catch (error) {
+    // The server stores no patch that it cannot parse.
+    if (!(error instanceof CodedError)) throw error;
+    return text;
+  }
+}
+
 /** Redacts YAML by its keys and drops comments. Output ends before the first invalid document. */
 export function redactDocuments(text: string): string {
   try {
-    return parseValues(text).map((document) =>
+    return parseValues(text).map((each) => withoutUnknownValues(each)).map((document) =>
       stringify(redactTree(document, { text: (each) => each, names: FREE_TEXT }), { lineWidth: 0 })
     ).join("---\n");
   } catch (error) {

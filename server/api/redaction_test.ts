@@ -5,6 +5,12 @@ import { Archive } from "../services/support/archive.ts";
 import { redactDocuments, redactText } from "./redaction.ts";
 import { unzip } from "../services/support/testing.ts";
 
+Deno.test("redactDocuments() hides every value of a Talos document of an unknown kind", () => {
+  const shown = redactDocuments("{apiVersion: v1alpha1, kind: FutureConfig, name: a, word: hush}");
+  match(shown, /name: a/);
+  doesNotMatch(shown, /hush/);
+});
+
 Deno.test("redactDocuments() keeps the structure of a patch and removes its secrets", () => {
   const text = redactDocuments(`# hush
 machine:

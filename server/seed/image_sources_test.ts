@@ -61,8 +61,16 @@ imageFactory: { baseUrl: "https://f.example", installerImage: "" }`),
       kubernetesRegistry: "",
       discoveryEndpoint: "https://d.example",
       credentialsRevision: 0,
+      loadsBridge: true,
     },
   );
+});
+
+Deno.test("no upgrade of the server gives a cluster of ALT Orchestra the module bridge", () => {
+  const { loadsBridge: _, ...older } = decide("distribution: alt");
+  deepStrictEqual(decide("distribution: alt", holding(older)), older);
+  deepStrictEqual(decide("distribution: alt", holding(older), holding(older)), older);
+  strictEqual(decide("distribution: talos").loadsBridge, undefined);
 });
 
 Deno.test("an existing cluster keeps its sources when the server gets a distribution", () => {
@@ -90,9 +98,10 @@ imageFactory: { baseUrl: "https://f.example", installerImage: "a:{{.Version}}" }
 });
 
 Deno.test("a request moves a cluster once, and not again after the next change of the server", () => {
-  const [talos, alt] = [decide("distribution: talos"), decide("distribution: alt")];
+  const talos = decide("distribution: talos");
+  const { loadsBridge: _, ...alt } = decide("distribution: alt");
   const moved = decide("distribution: alt", holding(talos), holding(alt));
-  deepStrictEqual(moved, { ...alt, formerFactory: talos.factory });
+  deepStrictEqual(moved, { ...alt, formerFactory: talos.factory, loadsBridge: true });
   for (
     const settings of ["distribution: alt", "distribution: alt\nkubernetesRegistry: r.example"]
   ) {

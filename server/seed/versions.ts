@@ -31,6 +31,8 @@ import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";
 import type { Config, OfferedVersion } from "../config/parse_config.ts";
+import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
+import { describeNewerRelease, describeWithheld } from "./version_notices.ts";
 
 /** The settings that decide the offers. */
 export type Offers =
@@ -38,10 +40,11 @@ export type Offers =
   & ReleaseSettings;
 
 /** The Talos minor versions for which the server can generate and validate configurations. */
-const [FIRST_MINOR, LAST_MINOR] = [9, 14];
+const [FIRST_MINOR, LAST_MINOR] = [9, talosMinor(SCHEMA_VERSION)];
 /** A final release of ALT Orchestra. */
 const ALT_RELEASE = /^[1-9]\d\.\d{1,3}(?:\.\d{1,3})?$/;
 const MAX_RELEASES = 500;
+const MAX_WITHHELD = 50;
 /** Each inspection may make the factory build an installer. */
 const MAX_INSPECTIONS = 20;
 const ASK_AGAIN_MS = 3_600_000;
@@ -75,18 +78,29 @@ async function writeVersions(
   const stored = await findResources(state, OfferedTalosVersion);
   const known = new Map(
     stored.filter(({ spec }) => spec.imageFactoryUrl === base)
-      .map((offer) => [offer.metadata.id, talosOf(offer)]),
+      .map((offer) => [offer.metadata.id, talosOf(offer)] as const)
+      .concat(stored.flatMap(({ spec }) => Object.entries(spec.withheldReleases))),
   );
-  const fetched = offersOf(
+  const listed = finalReleasesOf(
     releases ?? [...known.keys()],
     new Map([...known, ...inspected]),
     config,
   );
+  const fetched = offersOf(listed, config);
   const offered = [...config.talosVersions, ...fetched];
+  const newest = offered.toSorted((a, b) => compareNames(a.talos, b.talos)).at(-1);
+  const withheld = config.imageFactory.kubernetesVersions.length === 0
+    ? []
+    : listed.filter(({ talos }) => talosMinor(talos) > LAST_MINOR).slice(-MAX_WITHHELD);
   const kubernetesOf = await readReleases(state, config);
   for (const offer of offered) {
     const { version, talos, deprecated } = offer;
     const minor = talosMinor(talos);
+    const later = offer === newest ? withheld : [];
+    const notices = [
+      describeNewerRelease(talos),
+      describeWithheld(later.map((each) => each.version)),
+    ];
     await putResource(state, Quirks, {
       id: version,
       spec: {
@@ -103,6 +117,8 @@ async function writeVersions(
         deprecated,
         upgradableTalosVersions: advisedAfter(offer, offered),
         imageFactoryUrl: fetched.includes(offer) ? base : "",
+        notice: notices.filter(Boolean).join("; "),
+        withheldReleases: Object.fromEntries(later.map((each) => [each.version, each.talos])),
       },
       annotations: { [ANNOTATION_TALOS_VERSION]: talos },
     });
@@ -150,12 +166,14 @@ function needsInspection(version: string, { distribution, talosVersions }: Offer
     !talosVersions.some((configured) => configured.version === version);
 }
 
-/** Selects the factory's releases to offer. Pre-releases must be configured. */
-function offersOf(
+type Release = Pick<OfferedVersion, "version" | "talos">;
+
+/** The factory's releases that are not configured. Pre-releases must be configured. */
+function finalReleasesOf(
   releases: readonly string[],
   inspected: ReadonlyMap<string, string>,
   config: Offers,
-): OfferedVersion[] {
+): Release[] {
   return [...new Set(releases)]
     .filter((release) => !config.talosVersions.some(({ version }) => version === release))
     .map((version) => ({
@@ -164,10 +182,13 @@ function offersOf(
         ? inspected.get(version) ?? talosInside(version) ?? ""
         : version,
     }))
-    .filter(({ talos }) =>
-      /^1\.\d+\.\d{1,3}$/.test(talos) && talosMinor(talos) >= FIRST_MINOR &&
-      talosMinor(talos) <= LAST_MINOR
-    )
+    .filter(({ talos }) => /^1\.\d+\.\d{1,3}$/.test(talos));
+}
+
+/** Selects the releases to offer. */
+function offersOf(releases: readonly Release[], config: Offers): OfferedVersion[] {
+  return releases
+    .filter(({ talos }) => talosMinor(talos) >= FIRST_MINOR && talosMinor(talos) <= LAST_MINOR)
     .map(({ version, talos }) => ({
       version,
       talos,
@@ -206,11 +227,12 @@ async function inspectReleases(
   releases: readonly string[],
   { inspect, log, signal }: Following,
 ): Promise<void> {
-  const offered = new Set(
-    (await state.list(OfferedTalosVersion)).map(({ metadata }) => metadata.id),
+  const inspected = new Set(
+    (await findResources(state, OfferedTalosVersion))
+      .flatMap(({ metadata, spec }) => [metadata.id, ...Object.keys(spec.withheldReleases)]),
   );
   const unknown = releases.filter((version) =>
-    needsInspection(version, config) && !offered.has(version) && !talosInside(version)
+    needsInspection(version, config) && !inspected.has(version) && !talosInside(version)
   );
   for (const version of unknown.slice(-MAX_INSPECTIONS)) {
     if (inspect === undefined || signal.aborted) return;

@@ -12,12 +12,19 @@ import { CodedError } from "../../base/errors.ts";
 import { isNull } from "../../lang/yaml/resolve.ts";
 import { decodeStruct, type Fields } from "./schema/decode.ts";
 import { encodeDocument } from "./schema/encode.ts";
-import { adviseOnDocument, hintOf, MAX_HINTS } from "./schema/mistakes.ts";
+import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "./schema/mistakes.ts";
 import { documentType, MAIN_KIND, type StructType } from "./schema/schema.ts";
 import { type MapNode, StepBudget, type YamlNode, type YamlText } from "../../lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { showText } from "../../lang/yaml/shown.ts";
 import { joinDocuments, writeYaml } from "../../lang/yaml/write.ts";
+import { copyDocuments } from "../../lang/yaml/copy.ts";
+import {
+  isFieldName,
+  isNewerThanSchema,
+  isUnknownDocument,
+  unknownType,
+} from "./schema/unknown_document.ts";
 
 /** One document with its type. */
 export interface ModelDocument {
@@ -37,7 +44,8 @@ export function documentId({ kind, name, type }: Omit<ModelDocument, "value">): 
 }
 
 /**
- * Loads a configuration strictly: unknown keys and documents are errors.
+ * Loads a configuration. An unknown key is an error. A document of an unknown kind is kept, because
+ * only the Talos version decides about it: see {@linkcode refuseUnknownDocuments}.
  *
  * @throws CodedError `invalidArgument`
  */
@@ -141,7 +149,7 @@ function loadRoot(
     });
   }
   const header = readHeader(node);
-  const id = `${header.apiVersion}/${header.kind || MAIN_KIND}/${header.name}`;
+  const id = headerId(header);
   if (seen?.has(id) === true) {
     throw new CodedError(
       "invalidArgument",
@@ -153,9 +161,9 @@ function loadRoot(
   const prefix = `error decoding document ${id} (line ${line})`;
   const found = findType(header);
   if (typeof found === "string") {
-    const advice = adviseOnDocument(node, header);
-    const cause = advice === undefined ? undefined : new Error(advice);
-    throw new CodedError("invalidArgument", `${prefix}: ${found}`, { cause, details: { line } });
+    const document = readUnknownDocument(text, node);
+    if (document === undefined) throw typeError(text, node, found);
+    return document;
   }
   const { value, problems, unknown } = decodeStruct(found.type, node, budget);
   const problem = problems.find(({ kind }) => kind !== "unknownKey");
@@ -168,19 +176,70 @@ function loadRoot(
     );
   }
   if (unknown !== undefined) {
-    const findings = problems.slice(0, MAX_HINTS).map((each) => ({
+    const hinted = problems.slice(0, MAX_HINTS).map((each) => ({
       line: text.position(each.offset).line,
-      message: `${each.message}${hintOf(each)}`,
+      message: each.message,
+      hint: hintOf(each),
     }));
-    const places = findings.map(({ line, message }) => `line ${line}: ${message}`);
+    const findings = hinted.map(({ line, message, hint }) => ({
+      line,
+      message: message + (hint || `; ${TOO_OLD}`),
+    }));
+    const places = hinted.map(({ line, message, hint }) => `line ${line}: ${message}${hint}`);
     throw new CodedError(
       "invalidArgument",
       `${prefix}: unknown keys found during decoding:\n${writeYaml(unknown)}`,
-      { cause: new Error(places.join("\n")), details: { findings } },
+      { cause: new Error([...places, TOO_OLD].join("\n")), details: { findings } },
     );
   }
   const name = found.type.fields.has("name") && found.kind !== MAIN_KIND ? value.name : undefined;
   return { ...found, name: typeof name === "string" ? name : "", value };
+}
+
+function headerId({ apiVersion, kind, name }: DocumentHeader): string {
+  return `${apiVersion}/${kind || MAIN_KIND}/${name}`;
+}
+
+function typeError(text: YamlText, node: MapNode, reason: string): CodedError {
+  const [{ line }, header] = [text.position(node.offset), readHeader(node)];
+  const advice = adviseOnDocument(node, header);
+  return new CodedError(
+    "invalidArgument",
+    `error decoding document ${headerId(header)} (line ${line}): ${reason}`,
+    { cause: advice === undefined ? undefined : new Error(advice), details: { line } },
+  );
+}
+
+/** Copies a document that a newer Talos may know; `undefined` for any other. */
+export function readUnknownDocument(text: YamlText, node: MapNode): ModelDocument | undefined {
+  const header = readHeader(node);
+  const keys = node.entries.map(({ key }) => key);
+  const isNamed = header.name !== "" || !keys.includes("name");
+  if (!isUnknownDocument(header) || !keys.every(isFieldName) || !isNamed) return undefined;
+  const [copy] = copyDocuments({ ...text, roots: [{ node, start: node.offset }] });
+  const { kind, name } = header;
+  const value = { ...Object.fromEntries(copy as Map<string, unknown>), ...name && { name } };
+  return { kind, name, type: unknownType(kind, keys), value };
+}
+
+/**
+ * Refuses the documents of unknown kinds in a configuration or a patch, as Talos does, unless they
+ * are for a release that is newer than the field tables.
+ *
+ * @throws CodedError `invalidArgument`
+ */
+export function refuseUnknownDocuments(text: string, talosVersion?: string): void {
+  if (isNewerThanSchema(talosVersion) || !text.includes("Config")) return;
+  const parsed = parseConfigText(text);
+  for (const { node } of parsed.roots) {
+    if (node.kind !== "map" || readUnknownDocument(parsed, node) === undefined) continue;
+    throw typeError(parsed, node, notRegistered(readHeader(node).kind, MAIN_KIND));
+  }
+}
+
+/** Talos's words for a document that it does not know. */
+export function notRegistered(kind: string, apiVersion: string): string {
+  return `${JSON.stringify(kind)} ${JSON.stringify(apiVersion)}: not registered`;
 }
 
 /** The fields that identify a document, as written in the YAML. */
@@ -217,8 +276,5 @@ export function findType(
   if (version === "") return "missing apiVersion";
   const wanted = kind === "" ? MAIN_KIND : kind;
   const type = version === MAIN_KIND ? documentType(wanted) : undefined;
-  if (type === undefined) {
-    return `${JSON.stringify(kind)} ${JSON.stringify(version)}: not registered`;
-  }
-  return { kind: wanted, type };
+  return type === undefined ? notRegistered(kind, version) : { kind: wanted, type };
 }

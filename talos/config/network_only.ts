@@ -12,6 +12,7 @@ import type { Fields } from "./schema/decode.ts";
 import { NETWORK_KINDS } from "./effects/table.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { secretsHeaderOf } from "./secret_values.ts";
+import { isUnknownKind } from "./schema/unknown_document.ts";
 
 /**
  * Returns `present` with the network settings of `wanted`. The hostname does not change.
@@ -19,7 +20,8 @@ import { secretsHeaderOf } from "./secret_values.ts";
  * @throws CodedError `invalidArgument` when one of them cannot be loaded.
  */
 export function withNetworkOf(present: string, wanted: string): string {
-  const isTaken = (kind: string) => NETWORK_KINDS.has(kind) || kind === "SysctlConfig";
+  const isTaken = (kind: string) =>
+    NETWORK_KINDS.has(kind) || kind === "SysctlConfig" || isUnknownKind(kind);
   const before = loadConfig(present);
   const main = before.find(({ kind }) => kind === MAIN_KIND)?.value ?? {};
   const taken = loadConfig(wanted).flatMap((document) => {

@@ -8,13 +8,13 @@
 
 import { CodedError } from "../../base/errors.ts";
 import { bundleFromYaml } from "./secrets/bundle.ts";
-import { loadConfig } from "./config_load.ts";
+import { loadConfig, refuseUnknownDocuments } from "./config_load.ts";
 import { parseContract } from "./contract.ts";
 import { diffWithHeader } from "./diff.ts";
 import { generateConfig } from "./generate/generate.ts";
 import { checkOptions, type GenerateOptions, type MachineType } from "./generate/input.ts";
 import { checkNames, type ValueForm } from "./known_names.ts";
-import { applyPatches } from "./patch/patch.ts";
+import { applyPatches, parsePatch } from "./patch/patch.ts";
 import { profileBundle, profileTalosconfig } from "./secrets/profile.ts";
 import { redactConfig } from "./redact.ts";
 import { parseTalosconfig } from "./secrets/talosconfig.ts";
@@ -125,6 +125,11 @@ export async function runOperation(
   const base = operation.base ?? generate(operation, readFile);
   const patches = (operation.patchFiles ?? []).map(readFile);
   const config = applyPatches(base, patches);
+  for (const patch of patches) {
+    if (parsePatch(patch).form === "strategic") {
+      refuseUnknownDocuments(patch, operation.talosVersion);
+    }
+  }
   switch (operation.op) {
     case "validate":
       return validate(config, operation);
@@ -168,6 +173,7 @@ function generate(operation: Operation, readFile: (name: string) => string): str
 function validate(config: string, operation: Operation): OperationOutput {
   // A configuration that cannot be loaded fails with the loader's own message.
   loadConfig(config);
+  refuseUnknownDocuments(config, operation.talosVersion);
   const findings = validateConfig(config, {
     mode: operation.mode ?? "metal",
     strict: operation.strict ?? false,

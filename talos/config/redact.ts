@@ -14,6 +14,7 @@ import { encodeQuery } from "./join_config.ts";
 import { REDACTED_VALUE } from "./schema/scalars.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { insertedSecretsOf, withoutSecrets } from "./secret_values.ts";
+import { redactUnknown, valuesOfUnknown } from "./redact_unknown.ts";
 
 /**
  * Paths of secrets by kind; `*` stands for every item of a list or mapping. A value that is absent
@@ -80,13 +81,18 @@ export function secretsOfConfig(text: string): string[] {
     return found;
   };
   const model = loadConfig(text);
-  const hidden = stringsOf(model).difference(stringsOf(redactModel(model)));
-  return [...hidden, ...insertedSecretsOf(text)];
+  const known = model.filter(({ type }) => !type.isUnknown);
+  const hidden = stringsOf(known).difference(stringsOf(redactModel(known)));
+  return [...hidden, ...valuesOfUnknown(model), ...insertedSecretsOf(text)];
 }
 
 /** Redacts a loaded configuration; the given one is not changed. */
 export function redactModel(model: ConfigModel): ConfigModel {
+  const machine = model.find(({ kind }) => kind === MAIN_KIND)?.value.machine as Fields | undefined;
   return model.map((document) => {
+    if (document.type.isUnknown) {
+      return { ...document, value: redactUnknown(document.value, machine?.token as string) };
+    }
     let value: unknown = document.value;
     for (const path of SECRET_PATHS[document.kind] ?? []) {
       value = replaceAt(value, path.split("."));

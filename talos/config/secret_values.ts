@@ -26,6 +26,7 @@ import {
 } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
 import { REDACTED_VALUE } from "./schema/scalars.ts";
+import { valuesOfUnknown } from "./redact_unknown.ts";
 
 /** A secret's value, and the version that a redacted configuration shows in its place. */
 export interface SecretValue {
@@ -173,6 +174,7 @@ export function insertedSecretsOf(config: string): string[] {
 
 /** Removes the secrets of a configuration from a machine's message about it. */
 export function hideSecretsOf(config: string, message: string): string {
+  const values = [...insertedSecretsOf(config), ...valuesOfUnknown(loadConfig(config))];
   // A diff in the message also has the previous values, and splits long values.
-  return maskValues(message.replace(/\s*\bdiff:[^]*/i, ""), insertedSecretsOf(config));
+  return maskValues(message.replace(/\s*\bdiff:[^]*/i, ""), values);
 }

@@ -130,7 +130,7 @@ Deno.test("batuta ctl shows resources as table, wide, yaml, json and names", () 
     equal(
       await ctl("get talosversions"),
       0,
-      "NAMESPACE   TYPE            ID       VERSION   KUBERNETES VERSIONS\n" +
+      "NAMESPACE   TYPE            ID       VERSION   KUBERNETES VERSIONS   NOTICE\n" +
         "default     TalosVersions   1.12.9   1         1.34.1,1.34.2\n",
     );
     equal(await ctl("list talosv -o name"), 0, "TalosVersions.omni.sidero.dev/1.12.9\n");

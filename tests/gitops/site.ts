@@ -35,8 +35,12 @@ export interface Site {
   settle(): Promise<void>;
 }
 
-/** Starts the site, with further keys of the server configuration. */
-export async function startPipeline(cleanup: AsyncDisposableStack, more = {}): Promise<Site> {
+/** Starts the site, with further keys of the server configuration and options of the machines. */
+export async function startPipeline(
+  cleanup: AsyncDisposableStack,
+  more = {},
+  machine = {},
+): Promise<Site> {
   const api = { bindAddress: "127.0.0.1:0", tls: { enabled: false } };
   const folder = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -46,7 +50,7 @@ export async function startPipeline(cleanup: AsyncDisposableStack, more = {}): P
   const world = createWorld();
   const start = () =>
     cleanup.adopt(
-      startMachine({ kernelArgs: server.kernelArgs, world, bindAddress: "127.0.0.1" }),
+      startMachine({ kernelArgs: server.kernelArgs, world, bindAddress: "127.0.0.1", ...machine }),
       (machine) => machine.close(),
     );
   const [plane, worker] = [start(), start()];

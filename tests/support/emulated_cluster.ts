@@ -56,9 +56,10 @@ export async function createCluster(
   controlPlanes: readonly string[],
   workers: readonly string[] = [],
   features?: { readonly diskEncryption: boolean },
+  talosVersion = TALOS_VERSION,
 ): Promise<void> {
   await createResource(state, Cluster, CLUSTER, {
-    talosVersion: TALOS_VERSION,
+    talosVersion,
     kubernetesVersion: "1.34.1",
     ...features && { features },
   });

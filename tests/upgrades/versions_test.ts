@@ -2,12 +2,12 @@
 
 // Versions that come from the image factory.
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources, putResource } from "../../cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
 import { Quirks } from "../../resources/media/quirks.ts";
@@ -16,6 +16,8 @@ import { connectImageFactory } from "../../server/api/schematics.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { followFactoryVersions, seedTalosVersions } from "../../server/seed/versions.ts";
 import { within } from "../support/server_process.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { checkTalosSupport } from "../../server/view/doctor/talos_support.ts";
 
 Deno.test("the factory's releases are offered with the configured ones, even while it is unreachable", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -63,4 +65,27 @@ Deno.test("the factory's releases are offered with the configured ones, even whi
   deepStrictEqual(listResources(state, KubernetesVersion).map(({ spec }) => spec.version), [
     "1.34.1",
   ]);
+});
+
+Deno.test("the version list and the doctor name the releases that are newer than the server", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = await openState({ store: openMemoryStore(), clock: systemClock });
+  cleanup.defer(() => state.close());
+  const config = parseConfig(JSON.stringify({
+    machineApiAdvertisedUrl: "grpc://batuta.example.org:1",
+    wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:1" },
+    state: { kind: "memory" },
+    imageFactory: { kubernetesVersions: ["1.36.0"] },
+  }));
+  const notices = () =>
+    listResources(state, OfferedTalosVersion).map(({ spec }) => `${spec.version} ${spec.notice}`);
+  await seedTalosVersions(state, config, ["1.14.0", "1.14.99", "1.99.0", "1.99.1-rc.1"]);
+  // A start does not ask the factory.
+  await seedTalosVersions(state, config);
+  match(notices().join("\n"), /^1\.14\.0 \n1\.14\.99 Batuta may be too old .*factory's 1\.99\.0$/);
+  await putResource(state, Cluster, { id: "a", spec: { talosVersion: "1.14.99" } });
+  await putResource(state, Cluster, { id: "b", spec: { talosVersion: "1.14.0" } });
+  deepStrictEqual(checkTalosSupport({ state }).map(({ cluster }) => cluster), ["", "a"]);
+  await seedTalosVersions(state, config, ["1.14.0"]);
+  deepStrictEqual(notices(), ["1.14.0 "]);
 });

@@ -81,6 +81,7 @@ export function hashUserInputs(facts: ConfigFacts): string {
     initialContract: version?.spec.initialVersion,
     kubernetesRegistry: sourcesOf(version)?.kubernetesRegistry,
     discoveryEndpoint: sourcesOf(version)?.discoveryEndpoint,
+    loadsBridge: sourcesOf(version)?.loadsBridge,
     factory: facts.factory,
     site: site?.settings,
     address: addressOf(cluster?.metadata.annotations, ""),

@@ -55,6 +55,7 @@ import { findKeptConfig, nextOrigin, staysRefused } from "./kept_config.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
+import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
 
 export { CONFIG_INPUTS, type ConfigFacts };
 
@@ -113,7 +114,8 @@ export function planClusterMachineConfig(
   const values = new Map([...found, ...login.secrets, ...facts.site?.secrets ?? []]);
   const upgradedTo = talosOfMachine(facts);
   // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
-  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version);
+  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version) ||
+    isNewerThanSchema(upgradedTo) && talosMinor(upgradedTo) === talosMinor(version.spec.version);
   const talos = isNewer ? upgradedTo : version.spec.version;
   const generateWith = (texts: readonly string[]): string =>
     generate(machine, { secrets, version, joinConfig }, [...own, ...texts], {
@@ -219,6 +221,8 @@ type Sources = {
   >;
 };
 
+const LOAD_BRIDGE = "machine: {kernel: {modules: [{name: bridge}]}}";
+
 function generate(
   machine: Resource<typeof ClusterMachine>,
   { secrets, version, joinConfig }: Omit<Sources, "patches">,
@@ -266,7 +270,8 @@ function generate(
     ? endpointPatches(install.address, contract, layout)
     : [];
   const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
-  const all = [...join, ...discovery, ...moved, ...content, ...own];
+  const bridge = sourcesOf(version)?.loadsBridge ? [LOAD_BRIDGE] : [];
+  const all = [...join, ...discovery, ...bridge, ...moved, ...content, ...own];
   const applied = apply(base, all, {
     isRaised: initialVersion !== "",
     minor: talosMinor(install.talos),

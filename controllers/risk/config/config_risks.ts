@@ -21,6 +21,7 @@ import {
   findUnsignedTpmRisks,
   findVolumeRisks,
 } from "./volumes.ts";
+import { findUnknownDocumentRisks } from "./unknown_documents.ts";
 
 /** A configuration, and what its machine and cluster run now. */
 export interface ConfigRiskFacts {
@@ -106,6 +107,8 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
       ? findUnsignedTpmRisks(wanted.volumes, applied?.volumes, volumes !== undefined)
       : [],
     ...findValueRisks(facts),
+    // A rollback restores documents that the machine has run.
+    ...facts.isRollback ? [] : findUnknownDocumentRisks(wanted.unknown, applied?.unknown, !own),
     ...facts.isRollback && own
       ? findRollbackRisks(wanted, {
         ...own,

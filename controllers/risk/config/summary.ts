@@ -17,6 +17,7 @@ import { type Settings, settingsOf } from "./settings.ts";
 import { uniqueValuesOf } from "./unique_values.ts";
 import { findUnusableValues, type UnusableValue } from "./values.ts";
 import { type ConfiguredVolumes, volumesOf } from "./volumes.ts";
+import { type UnknownDocuments, unknownDocumentsOf } from "./unknown_documents.ts";
 
 /** A configuration without its secrets. */
 export interface ConfigSummary {
@@ -33,6 +34,7 @@ export interface ConfigSummary {
   readonly uniqueValues: readonly string[];
   readonly needed: readonly NeededDocument[];
   readonly flannelPort: number | undefined;
+  readonly unknown: UnknownDocuments;
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
   readonly unusableSecrets: readonly UnusableValue[];
@@ -63,6 +65,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     uniqueValues: uniqueValuesOf(documents),
     needed: neededDocumentsOf(documents),
     flannelPort: flannelPortOf(documents),
+    unknown: unknownDocumentsOf(documents),
     unusable: findUnusableValues(documents),
     unusableSecrets: [],
   };

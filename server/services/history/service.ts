@@ -7,7 +7,7 @@
  * @module
  */
 
-import { fromBinary } from "@bufbuild/protobuf";
+import { create, type DescMessage, fromBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
 import { refOf } from "../../../cosi/resource.ts";
@@ -25,6 +25,8 @@ import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { describeEvent } from "../../changes/history/event_text.ts";
 import { getReadable, listReadable } from "../../changes/history/readable.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
+import { ConfigPatchSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
+import { redactUnknownDocuments } from "../../api/redaction.ts";
 
 /** How many of a machine's latest events are read, and how many characters of each are shown. */
 const EVENTS = 1_000;
@@ -60,12 +62,13 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
     readChange: ({ number }, call) => {
       const change = getReadable(sources, call, number);
       const schema = KEPT_TYPES.get(change.type)?.schema;
+      const key = crypto.randomUUID();
       const [before, after] = [change.before, change.after].map((content) =>
         content && {
           ...content,
           yamlSpec: schema === undefined || change.type === ConfigSecret.type
             ? "{}"
-            : encodeYamlSpec(schema, fromBinary(schema, content.protoSpec), decompress),
+            : shownSpec(schema, content.protoSpec, decompress, key),
         }
       );
       return { ...change, before, after };
@@ -96,4 +99,23 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
       return { events: events.reverse() };
     },
   });
+}
+
+/** The text for diffs. A revert uses the unredacted bytes, like a read of the resource. */
+function shownSpec(
+  schema: DescMessage,
+  bytes: Uint8Array,
+  decompress: Decompress,
+  key: string,
+): string {
+  if (schema !== ConfigPatchSpecSchema) {
+    return encodeYamlSpec(schema, fromBinary(schema, bytes), decompress);
+  }
+  const spec = fromBinary(ConfigPatchSpecSchema, bytes);
+  const text = spec.compressedData.length === 0
+    ? spec.data
+    : new TextDecoder().decode(decompress(spec.compressedData));
+  const data = redactUnknownDocuments(text, key);
+  const shown = data === text ? spec : create(ConfigPatchSpecSchema, { data });
+  return encodeYamlSpec(schema, shown, decompress);
 }

@@ -29,6 +29,7 @@ import {
   checkSettings,
 } from "./server_checks.ts";
 import { createVersionCheck } from "./version_check.ts";
+import { checkTalosSupport } from "./talos_support.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -52,7 +53,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
   if (!readsAll(ClusterMachineConfigStatus)) {
     skipped.push("the next boot of machines whose configuration you may not read");
   }
-  findings.push(...checkExpiries(facts));
+  findings.push(...checkExpiries(facts), ...checkTalosSupport(facts));
   const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));
   for (const cluster of listResources(state, Cluster)) {
     if (cluster.metadata.phase !== "running") continue;

@@ -236,3 +236,14 @@ Deno.test("planAdoption() reproduces random clusters", () => {
     assertReproduces(planOf(configs, `1.${minor}.0`));
   }
 });
+
+Deno.test("planAdoption() keeps a document of a newer Talos in a patch, and shows no value of it", () => {
+  const future = "apiVersion: v1alpha1\nkind: FutureConfig\nword: hush\nrelease: 1.10\n";
+  const configs = [configOf("controlplane", [future], 14)];
+  const { blockers, patches } = planOf(configs, "1.14.99");
+  assert.deepEqual(blockers, []);
+  assert.match(patches.map(({ text }) => text).join(""), /word: hush\nrelease: 1\.10/);
+  const refused = JSON.stringify(planOf(configs, "1.14.0").blockers);
+  assert.match(refused, /not registered/);
+  assert.doesNotMatch(refused, /hush/);
+});

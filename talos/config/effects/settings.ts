@@ -8,6 +8,7 @@ import { parseDocuments } from "../documents.ts";
 import { type NormalDocument, normalize } from "../convert/normalize.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { type Effect, EFFECT_OF_PATH, UNKNOWN_EFFECT } from "./table.ts";
+import { isUnknownKind } from "../schema/unknown_document.ts";
 
 /** A field that has a value. */
 export interface Setting {
@@ -96,7 +97,7 @@ function visit(
   for (const [field, value] of entriesOf(parent)) {
     const [ownPath, ownId] = [path + field, id + field];
     const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath) ??
-      (SECTIONS.has(ownPath) ? undefined : UNKNOWN_EFFECT);
+      (SECTIONS.has(ownPath) ? undefined : unknownEffect(path));
     if (effect?.keys !== undefined) {
       const [pattern, other] = effect.keys;
       for (const [key, item] of entriesOf(value)) {
@@ -112,6 +113,12 @@ function visit(
       }
     } else visit(value, `${ownPath}.`, `${ownId}.`, add);
   }
+}
+
+/** A document of a newer Talos may configure the network. */
+function unknownEffect(parentPath: string): Effect {
+  const isNewer = isUnknownKind(parentPath.slice(0, -1));
+  return isNewer ? { ...UNKNOWN_EFFECT, isTried: true } : UNKNOWN_EFFECT;
 }
 
 /** The settings that differ. One that only moves to its other form does not. */

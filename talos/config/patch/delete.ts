@@ -141,6 +141,11 @@ function refuse(message: string): CodedError {
  */
 export function applyDelete(document: ModelDocument, selector: DeleteSelector): Fields | undefined {
   if (selector.path.length === 0) return undefined;
+  if (document.type.isUnknown) {
+    throw refuse(
+      `cannot delete a part of ${document.kind}, which Batuta does not know: write the whole document again`,
+    );
+  }
   const path = selector.path.join(".");
   const result = deleteInStruct(document.type, document.value, selector.path, selector);
   if (typeof result !== "string") return result;

@@ -22,6 +22,7 @@ import { MAIN_KIND } from "../schema/schema.ts";
 import { StepBudget } from "../../../lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
+import { refuseUnknownDocuments } from "../config_load.ts";
 
 const INSTALL_DISK = "machine.install.disk";
 
@@ -120,12 +121,15 @@ export interface PatchFinding {
 /**
  * Checks a user's patch.
  *
+ * @param talosVersion The release that the patch is for, which may take documents of unknown kinds.
  * @throws CodedError `invalidArgument` if it is not a strategic merge patch; `permissionDenied`,
  * listing every violation, if it sets forbidden fields.
  */
-export function checkUserPatch(text: string): void {
+export function checkUserPatch(text: string, talosVersion?: string): void {
   const findings: PatchFinding[] = [];
-  for (const document of readWithVariables(text)) {
+  const documents = readWithVariables(text);
+  refuseUnknownDocuments(text, talosVersion);
+  for (const document of documents) {
     const kind = kindOf(document);
     if (FORBIDDEN_DOCUMENTS.has(kind)) {
       findings.push({
@@ -171,6 +175,7 @@ export function checkUserPatch(text: string): void {
  * @throws CodedError `invalidArgument` if it is not a strategic merge patch.
  */
 export function sanitizeUserPatch(text: string): string {
+  refuseUnknownDocuments(text);
   return editPatch(text, (document) => {
     const kind = kindOf(document);
     if (FORBIDDEN_DOCUMENTS.has(kind)) return document.clear();

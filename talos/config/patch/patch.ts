@@ -18,6 +18,7 @@ import {
   type LoadOptions,
   loadRoots,
   type ModelDocument,
+  refuseUnknownDocuments,
 } from "../config_load.ts";
 import {
   applyJsonPatch,
@@ -72,11 +73,13 @@ export function patchConfig(config: string | ConfigModel, patches: readonly Conf
 }
 
 /**
- * Rejects an empty patch, because passing an empty file is most likely a mistake.
+ * Parses a patch from a command line, where an empty file or an unknown kind is most likely a mistake.
  *
  * @throws CodedError `invalidArgument`
  */
-export function refuseEmpty(patch: ConfigPatch): ConfigPatch {
+export function parsePatchFile(text: string): ConfigPatch {
+  const patch = parsePatch(text);
+  if (patch.form === "strategic") refuseUnknownDocuments(text);
   if (patch.form === "strategic" || patch.operations.length > 0) return patch;
   throw new CodedError("invalidArgument", `Cannot use patch: ${EMPTY_PATCH}`);
 }
@@ -209,7 +212,7 @@ export function mergePatch(base: ConfigModel, parts: readonly StrategicPart[]): 
     else {
       const id = documentId(part.document);
       const left = documents.get(id);
-      if (left === undefined) documents.set(id, part.document);
+      if (left === undefined || left.type.isUnknown) documents.set(id, part.document);
       else {
         const value = mergeStruct(left.type, left.value, part.document.value);
         documents.set(id, { ...left, value });

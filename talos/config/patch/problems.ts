@@ -19,9 +19,9 @@ export interface PatchProblem {
 }
 
 /** Returns the errors of a patch. An empty text has none. */
-export function patchProblems(text: string): PatchProblem[] {
+export function patchProblems(text: string, talosVersion?: string): PatchProblem[] {
   try {
-    if (text.trim() !== "") checkUserPatch(text);
+    if (text.trim() !== "") checkUserPatch(text, talosVersion);
     return [];
   } catch (error) {
     const findings = detailOf(error, "findings") as readonly PatchFinding[] | undefined;

@@ -10,7 +10,12 @@
 import { findNearest } from "../../../base/nearest.ts";
 import type { MapNode } from "../../../lang/yaml/node.ts";
 import type { DecodeProblem } from "./decode.ts";
-import { documentType, MAIN_KIND } from "./schema.ts";
+import { documentType, documentTypes, MAIN_KIND, SCHEMA_VERSION } from "./schema.ts";
+import { isUnknownDocument } from "./unknown_document.ts";
+
+/** Follows the error for an unknown key, which is not always a typing mistake. */
+export const TOO_OLD =
+  `Batuta may be too old: it knows the fields of Talos ${SCHEMA_VERSION} and earlier`;
 
 const SECTIONS = ["machine", "cluster"];
 
@@ -29,6 +34,12 @@ export function adviseOnDocument(
     return adviseOnSection(node.entries[0]?.key ?? "");
   }
   if (documentType(kind) !== undefined) return 'it needs "apiVersion: v1alpha1"';
+  if (isUnknownDocument({ apiVersion, kind })) {
+    const nearest = findNearestKind(kind);
+    return nearest === undefined
+      ? `only a cluster with a Talos newer than ${SCHEMA_VERSION} takes a kind that Batuta does not know`
+      : `did you mean "${nearest}"?`;
+  }
   if (apiVersion === "") {
     return /^(?:Cluster|ControlPlane|Workers|Machine)$/.test(kind)
       ? 'it is a cluster template; load it with "omnictl cluster template sync --file"'
@@ -59,4 +70,11 @@ export function hintOf({ path, known }: DecodeProblem): string {
     ? undefined
     : findNearest(path.slice(path.lastIndexOf(".") + 1), known);
   return nearest === undefined ? "" : `; did you mean "${nearest}"?`;
+}
+
+/** The known kind that a misspelled one is close to. The common ending does not count. */
+export function findNearestKind(kind: string): string | undefined {
+  const stemOf = (name: string) => name.replace(/Config$/, "");
+  const stem = findNearest(stemOf(kind), documentTypes().keys().map(stemOf));
+  return stem && `${stem}Config`;
 }

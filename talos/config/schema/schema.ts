@@ -86,6 +86,8 @@ export interface StructType {
   /** First minor version of Talos 1 that knows a document of this type. */
   readonly since: number;
   readonly fields: ReadonlyMap<string, StructField>;
+  /** The type is not from the tables, but from one document; see `unknown_document.ts`. */
+  readonly isUnknown?: true;
 }
 
 /** A field of a {@linkcode StructType}. */

@@ -17,10 +17,11 @@ import {
   findType,
   type ModelDocument,
   readHeader,
+  readUnknownDocument,
 } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
 import { decodeStruct } from "../schema/decode.ts";
-import { adviseOnDocument, hintOf, MAX_HINTS } from "../schema/mistakes.ts";
+import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "../schema/mistakes.ts";
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
 import { checkAcrossDocuments, findConflicts } from "./conflicts.ts";
 import { KUBERNETES_CHECKS } from "./kubernetes.ts";
@@ -33,6 +34,7 @@ import { SYSTEM_CHECKS } from "./system.ts";
 import { VOLUME_CHECKS } from "./volumes.ts";
 import { StepBudget, type YamlNode, type YamlText } from "../../../lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
+import { isNewerThanSchema } from "../schema/unknown_document.ts";
 
 /** Where a configuration is to run: `metal` needs an installation, the others do not. */
 export type ValidationMode = "metal" | "cloud" | "container";
@@ -89,7 +91,7 @@ export function validateConfig(text: string, options: ValidateOptions): Finding[
   const findings: Finding[] = [];
   try {
     const parsed = parseConfigText(text);
-    const placed = readDocuments(parsed, minor, findings);
+    const placed = readDocuments(parsed, minor, isNewerThanSchema(options.talosVersion), findings);
     checkDocuments(parsed, placed, { ...options, minor }, findings);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== "invalidArgument") throw error;
@@ -104,7 +106,12 @@ function place({ details }: CodedError): { readonly line?: number; readonly colu
 }
 
 /** Decodes all documents and reports every error that would stop the loader. */
-function readDocuments(text: YamlText, minor: number, findings: Finding[]): PlacedDocument[] {
+function readDocuments(
+  text: YamlText,
+  minor: number,
+  takesUnknown: boolean,
+  findings: Finding[],
+): PlacedDocument[] {
   const budget = new StepBudget(text);
   const placed: PlacedDocument[] = [];
   for (const { node } of text.roots) {
@@ -118,6 +125,13 @@ function readDocuments(text: YamlText, minor: number, findings: Finding[]): Plac
     }
     const header = readHeader(node);
     const found = findType(header);
+    const unknown = takesUnknown ? readUnknownDocument(text, node) : undefined;
+    if (unknown !== undefined) {
+      const message = `Batuta does not know ${unknown.kind}, so only the machine checks it`;
+      report(message, { severity: "warning", document: documentId(unknown) });
+      placed.push({ document: unknown, node });
+      continue;
+    }
     if (typeof found === "string") {
       const advice = adviseOnDocument(node, header);
       const message = advice === undefined ? found : `${found}: ${advice}`;
@@ -133,7 +147,9 @@ function readDocuments(text: YamlText, minor: number, findings: Finding[]): Plac
     const { value, problems } = decodeStruct(type, node, budget, minor);
     for (const [i, problem] of problems.entries()) {
       const where = text.position(problem.offset);
-      const hint = i < MAX_HINTS ? hintOf(problem) : "";
+      const hint = i < MAX_HINTS && problem.kind === "unknownKey"
+        ? hintOf(problem) || `; ${TOO_OLD}`
+        : "";
       report(problem.message + hint, { document: id, path: problem.path, ...where });
     }
     placed.push({ document: { kind, name, type, value }, node });

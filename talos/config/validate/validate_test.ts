@@ -106,7 +106,7 @@ const CASES: readonly FindingCase[] = [
   {
     name: "an unknown kind",
     text: document("NoSuchConfig", ""),
-    message: /^"NoSuchConfig" "v1alpha1": not registered$/,
+    message: /^"NoSuchConfig" "v1alpha1": not registered: only a cluster with a Talos newer than/,
   },
   {
     name: "extra kernel arguments together with grubUseUKICmdline",

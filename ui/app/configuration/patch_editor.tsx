@@ -3,7 +3,7 @@
 /** The config patch editor, shown next to the resulting machine configuration. @module */
 
 import { applyPatch, structuredPatch } from "diff";
-import { useMemo } from "react";
+import { useCallback, useMemo } from "react";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
@@ -43,9 +43,9 @@ interface PatchEditorProps {
 
 const EXAMPLE = "# For example:\nmachine:\n  nodeLabels:\n    rack: r1";
 
-function check(text: string): Problem[] {
+function problemsOf(text: string, talosVersion: string): Problem[] {
   const lost = lostSecrets(text);
-  return lost.length > 0 ? lost : patchProblems(text);
+  return lost.length > 0 ? lost : patchProblems(text, talosVersion);
 }
 
 /** The editor and the result, as two columns. */
@@ -59,6 +59,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
     () => patchAssistance(talosMinor(talosVersion) < 0 ? Infinity : talosMinor(talosVersion)),
     [talosVersion],
   );
+  const check = useCallback((text: string) => problemsOf(text, talosVersion), [talosVersion]);
   const scopes = scopesOf(outline);
   const scope = stored
     ? scopeOf(stored.metadata.labels, outline.members)

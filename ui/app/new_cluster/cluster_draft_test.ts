@@ -127,7 +127,7 @@ Deno.test("the network settings give a valid configuration with each form of Tal
     for (const machineType of ["worker", "controlplane"] as const) {
       const patches = [...cluster, ...machineType === "worker" ? [] : controlPlane]
         .map(({ inline = "" }) => inline);
-      deepStrictEqual(patches.flatMap(checkPatch), []);
+      deepStrictEqual(patches.flatMap((text) => checkPatch(text)), []);
       const generated = generateConfig({
         ...{ bundle, machineType, contract: parseContract(version), clusterName: "c" },
         ...{ endpoint: "https://192.0.2.1:6443", kubernetesVersion: "1.34.1" },

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Documents that a Talos release newer than the field tables may have. Nothing is known of their
+ * fields, so they are copied unchanged, replaced instead of merged, and every value counts as secret.
+ *
+ * @module
+ */
+
+import { talosInside } from "../../../lang/distribution.ts";
+import { isLowerVersion } from "../../../lang/version.ts";
+import {
+  documentType,
+  MAIN_KIND,
+  SCHEMA_VERSION,
+  type StructField,
+  type StructType,
+} from "./schema.ts";
+
+/** The fields that identify a document. */
+export const HEADER_FIELDS: ReadonlySet<string> = new Set(["apiVersion", "kind", "name"]);
+
+/** Whether a release may have documents and fields that the field tables lack. */
+export function isNewerThanSchema(version: string | undefined): boolean {
+  return version !== undefined && isLowerVersion(SCHEMA_VERSION, talosInside(version) ?? version);
+}
+
+/** Whether a kind is named like those of Talos, but is not in the field tables. */
+export function isUnknownKind(kind: unknown): boolean {
+  return typeof kind === "string" && /^[A-Z][A-Za-z0-9]{0,63}Config$/.test(kind) &&
+    documentType(kind) === undefined;
+}
+
+/** Whether a parsed value is a Talos document of an unknown kind. */
+export function isUnknownDocument(value: unknown): boolean {
+  const { apiVersion, kind } = Object(value);
+  return apiVersion === MAIN_KIND && isUnknownKind(kind);
+}
+
+/** Keys are shown, and one of another form may be a misplaced value. */
+export function isFieldName(key: string): boolean {
+  return /^[A-Za-z][\w-]{0,63}$/.test(key);
+}
+
+/** A type with exactly these fields, each of which takes any value. */
+export function unknownType(kind: string, names: readonly string[]): StructType {
+  const fields = names.map((name): [string, StructField] => [name, {
+    name,
+    type: { form: "scalar", scalar: "any", isPointer: false },
+    isOmittedWhen: "never",
+    isReplaced: true,
+    since: 0,
+  }]);
+  return { name: kind, since: 0, fields: new Map(fields), isUnknown: true };
+}
