@@ -158,7 +158,7 @@ async function gatherSlotFacts(
       ? withConfigVersions(members, inputs)
       : members,
     hasCanary: hasCanary(set),
-    current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
+    current: { slots: [], reason: "", ...stored?.spec, lastNumber: lastNumberOf(inputs) },
     limit: limitOf(set, etcd !== undefined),
     upgradeLimit: upgradeLimitOf(set),
     etcd,
@@ -182,6 +182,14 @@ function createSkipRule(
   const outdated = idsOf(summaries.filter(({ spec }) => !spec.configUpToDate));
   const applying = idsOf(statuses.filter(({ spec }) => spec.applyingSha256));
   return (machine) => ready.size > 0 && outdated.has(machine) && !applying.has(machine);
+}
+
+/** A machine that has moved here still has the numbers that it returned to its former set. */
+function lastNumberOf({ stored, statuses, upgrades }: FactsOf<typeof INPUTS>): bigint {
+  return [...statuses, ...upgrades].reduce(
+    (last, { spec: { returnedSlot = 0n } }) => returnedSlot > last ? returnedSlot : last,
+    stored?.spec.lastNumber ?? 0n,
+  );
 }
 
 /** A machine's config status and upgrade, and the purpose of its slot. */

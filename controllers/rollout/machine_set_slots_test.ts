@@ -8,6 +8,7 @@ import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
   LABEL_CLUSTER,
@@ -19,7 +20,7 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { fakeEtcd, fakeTarget } from "../etcd/testing.ts";
 import { leaveEtcd } from "../removal/leave_etcd.ts";
 import { machineSetSlotsController } from "./machine_set_slots.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
+import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
 import { fakeFinalCheck } from "../disruption/testing.ts";
 
 Deno.test("a removal counts a member as unavailable once its slot is granted, even if not stored", async () => {
@@ -63,4 +64,22 @@ Deno.test("a removal counts a member as unavailable once its slot is granted, ev
   await harness.create(MachineSet, "s", {}, { labels });
   assert.match(await outcome, /no quorum; unavailable: .*"b".*"e"/);
   assert.equal(talos.left(), "a b c d e!");
+});
+
+Deno.test("a machine from another set gets no slot with the number that it has returned there", async () => {
+  const talos = { ...HEALTHY_TALOS, ...fakeEtcd("a") };
+  await using harness = startHarness(
+    machineSetSlotsController({ talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock }),
+  );
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" };
+  await createRunningMachine(harness, "a");
+  await harness.create(ClusterMachine, "a", {}, { labels });
+  const status = { slotRequest: SlotRequest.HEALTHY, returnedSlot: 1n };
+  await harness.create(ClusterMachineConfigStatus, "a", status, { labels });
+  await harness.create(MachineSet, "s", {}, { labels });
+  await harness.eventually(
+    MachineSetSlots,
+    "s",
+    ({ spec }) => assert.equal(spec.slots[0]?.number, 2n),
+  );
 });
