@@ -1231,7 +1231,7 @@ export interface Schemas {
   "specs.TalosExtensionsSpec": { items: Schemas["specs.TalosExtensionsSpec.Info"][] };
   "specs.TalosExtensionsSpec.Info": { name: string; author: string; version: string; description: string; ref: string; digest: string };
   "specs.TalosUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting" | "UpdatingMachineSchematics"; error: string; step: string; status: string; lastUpgradeVersion: string; currentUpgradeVersion: string; upgradeVersions: string[] };
-  "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean };
+  "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean; notice: string; withheldReleases: Record<string, string> };
   "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string; upNext: string[] };
   "specs.UserPilotSettings": { appToken: string };
   "specs.UserSpec": { scopes: string[]; role: string };
