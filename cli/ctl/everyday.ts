@@ -20,7 +20,7 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["why a node is not ready", "explain MACHINE"],
   ["restore etcd", "backup restore CLUSTER latest"],
   ["read access", "user create EMAIL --role Reader"],
-  ["API token for curl", "serviceaccount token create ACCOUNT"],
+  ["API token for curl", "serviceaccount create ci --role Reader; serviceaccount token create ci"],
 ];
 
 /** How to get the manifests of Cilium. Talos lets no pod load kernel modules or mount cgroups. */

@@ -18,7 +18,7 @@ import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { usageError } from "../../usage.ts";
 import { readChannel, withChannel } from "../cluster/channel.ts";
-import { readContract } from "../cluster/contract.ts";
+import { describeContract, readContract } from "../cluster/contract.ts";
 import { type DisruptionOptions, withDisruptions } from "../cluster/disruptions.ts";
 import { readEndpoint } from "../cluster/endpoint.ts";
 import { readSources } from "../cluster/images.ts";
@@ -65,7 +65,10 @@ export async function clusterChanges(
   const [channel, delay] = readChannel(options.channel, options.channelDelay, "--channel-delay");
   if (channel !== undefined) annotations = withChannel(annotations, channel, delay);
   if (contract !== undefined) {
-    annotations[SETTINGS.contract.key] = readContract("--contract", contract);
+    const wanted = readContract("--contract", contract);
+    const present = annotations[SETTINGS.contract.key] ??
+      (await describeContract(state, metadata.id)).data.contract;
+    if (wanted !== present) annotations[SETTINGS.contract.key] = wanted;
   }
   if (deletionProtection !== undefined) {
     const isOn = readSwitch("--deletion-protection", deletionProtection);

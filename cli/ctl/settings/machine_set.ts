@@ -36,7 +36,7 @@ export async function runMachineSet(word: string, options: Options): Promise<voi
     console.log(
       `machine ${name} updated; ${
         cluster === undefined
-          ? "it keeps these settings in any cluster that it joins"
+          ? "it gets these settings when it joins a cluster"
           : `to follow the rollout, run "${ctl("cluster", "status", cluster)}"`
       }`,
     );
