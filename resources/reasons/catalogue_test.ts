@@ -80,7 +80,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
-    FirewallBlocksServer
+    FirewallBlocksServer AddressNotUnique ExtensionConfigRemoved VolumeRemoved
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect PodRestartStalled
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout

@@ -66,6 +66,8 @@ interface Shared {
 
 /** No further configuration is generated after this time; each takes some 20 ms. */
 const GENERATING_MS = 3_000;
+const HAS_CORRECTIONS = "the diff includes corrections by this version of the server, which " +
+  "running machines get only with a change of yours";
 const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
 
 /** Generates one configuration for all members that have the same inputs, into the overlay. */
@@ -194,6 +196,8 @@ async function compare(
     const changes = changedSettings(before, after);
     const settings = before === "" ? [] : changes;
     const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
+    const origin = peekResource(context.after, ClusterMachineConfig, id)?.spec.origin;
+    if (stored?.origin?.isOutdated && !origin?.isOutdated) warnings.push(HAS_CORRECTIONS);
     return { warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
   };
   return { diff: diffTexts(before, after) || ONLY_SECRETS, analyze };
