@@ -22,6 +22,8 @@ export interface CachedKind {
   readonly type: string;
   /** Selects the resources to report; all by default. */
   readonly filter?: (resource: CachedResource) => boolean;
+  /** A list that is refused or too large counts as absent, and does not end the other watches. */
+  readonly isOptional?: boolean;
 }
 
 /** A Talos resource, with its spec in protobuf and YAML as the machine sent them. */
@@ -207,7 +209,9 @@ class KindWatch implements CallEvents {
   onEnd(error: CodedError | undefined): void {
     if (this.#isStopped) return;
     const of = this.kind;
-    if (this.#bootstrap !== undefined && isUnknownKind(error)) {
+    const isExcused = of.isOptional &&
+      (error?.code === "permissionDenied" || error?.code === "resourceExhausted");
+    if (this.#bootstrap !== undefined && (isExcused || isUnknownKind(error))) {
       return this.#machineWatches.add({ kind: "absent", of }, this.call);
     }
     this.#machineWatches.end.reject(

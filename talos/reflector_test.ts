@@ -21,7 +21,11 @@ async function follow(...types: string[]) {
   const taken: (readonly ReflectorEvent[])[] = [];
   let followMore: Parameters<EventHandler>[1] | undefined;
   const writing = Promise.withResolvers<void>();
-  const kinds = types.map((type) => ({ namespace: "runtime", type }));
+  const kinds = types.map((type) => ({
+    namespace: "runtime",
+    type,
+    isOptional: type === "Optional",
+  }));
   const ended = reflectMachine(
     { connect: () => Promise.resolve(), subscribe },
     kinds,
@@ -61,6 +65,16 @@ Deno.test("reflectMachine() delivers one complete first batch, under the request
     taken[0]?.map((event) => event.kind === "snapshot" ? event.resources[0]?.type : event.kind),
     ["Known", "absent"],
   );
+  stop.abort();
+  await ended;
+});
+
+Deno.test("reflectMachine() goes on without an optional type that is forbidden", async () => {
+  const { taken, writing, stop, ended, refuse } = await follow("Optional");
+  writing.resolve();
+  refuse(0, "not authorized");
+  await nextTick();
+  deepStrictEqual(taken[0]?.map(({ kind }) => kind), ["absent"]);
   stop.abort();
   await ended;
 });

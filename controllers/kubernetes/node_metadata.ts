@@ -50,6 +50,7 @@ import {
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { isHidden } from "../risk/config/fields.ts";
 import { appliedOf, isApplied } from "../risk/config/machine_facts.ts";
+import { summarizeRedacted } from "../risk/config/summary.ts";
 import { ACCEPTANCE } from "../risk/risk.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { type NodeMetadataFacts, planNodeMetadata } from "./node_metadata_plan.ts";
@@ -124,10 +125,12 @@ async function gatherFacts(
 ): Promise<Found | undefined> {
   const { id, labels } = machine.metadata;
   if (applied === undefined || LABEL_CONTROL_PLANE_ROLE in labels) return undefined;
-  const { redactedCurrentMachineConfig: text, gate, plannedTaints } = applied.spec;
+  const { drift, gate, plannedTaints } = applied.spec;
+  // A worker must not get restricted labels by changing its own configuration.
+  const text = drift?.applied ?? applied.spec.redactedCurrentMachineConfig;
   if (current === undefined && !MAY_BE_RESTRICTED.test(text)) return undefined;
   const owned = current?.spec ?? { labels: [], taints: [], disruptionTicket: "" };
-  const shown = restrictedOf(appliedOf(applied).node);
+  const shown = restrictedOf((drift ? summarizeRedacted(text) : appliedOf(applied)).node);
   if (textsOf(shown).length + owned.labels.length + owned.taints.length === 0) return undefined;
 
   const details = { ...await readInputs(DETAILS, machine, reader), nowMs: clock.nowMs() };

@@ -84,7 +84,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect PodRestartStalled
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
-    WireGuardKeyRevoked
+    WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported`,

@@ -57,6 +57,10 @@ export const RiskReason = defineReasons({
     "The subnets of the configuration leave the kubelet or etcd without an address.",
     "Correct the subnet in the config patch.",
   ),
+  ConfigDrift: risk(
+    "Another tool, such as talosctl, has changed the machine's configuration. The server makes no change that would undo that.",
+    "To keep the change, add it to a config patch. To undo it, acknowledge the risk.",
+  ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
     "Correct the URL. If only the nodes can reach it, acknowledge the risk.",

@@ -4,6 +4,7 @@
 
 import type { ResourceType } from "../../cosi/resource.ts";
 import * as cluster from "./cluster.ts";
+import { TalosConfigHash } from "./config.ts";
 import * as hardware from "./hardware.ts";
 import * as network from "./network.ts";
 import * as runtime from "./runtime.ts";
@@ -16,6 +17,7 @@ import * as runtime from "./runtime.ts";
 export const CACHED_TYPES: readonly ResourceType[] = [
   network.TalosAddressStatus,
   runtime.TalosBootID,
+  TalosConfigHash,
   runtime.TalosDiagnostic,
   hardware.TalosDisk,
   cluster.TalosEtcdMember,

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../../base/bytes.ts";
 import { codeOf } from "../../base/errors.ts";
@@ -17,10 +18,12 @@ import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Selection, WriteOptions } from "../../cosi/state/state.ts";
+import { MachineConfigSpecSchema } from "../../proto/gen/talos/config_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import { ANNOTATION_COPIED_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { TalosConfigHash } from "../../resources/talos_cache/config.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { TalosMachineStatus, TalosVersion } from "../../resources/talos_cache/runtime.ts";
@@ -67,6 +70,8 @@ export function createCachedCopies(state: StateCore): CachedCopies {
       // Decode before the first write, so that a malformed message leaves no write in flight.
       const links = wanted.get(TalosLinkStatus.type);
       links?.forEach((link, id) => link && links.set(id, withoutKeys(link)));
+      const configs = wanted.get(TalosConfigHash.type);
+      configs?.forEach((config, id) => config && configs.set(id, hashOnly(config)));
       const isFirst = events.some(({ kind }) => kind === "snapshot");
       const options = isFirst ? { owner: OWNER, slab } : { owner: OWNER };
       const writes: Promise<unknown>[] = [];
@@ -187,6 +192,14 @@ function withoutKeys(resource: CachedResource): CachedResource {
   for (const peer of spec.wireguard.peers) peer.presharedKey = "";
   // The machine's YAML also contains the keys, so drop it; it is rendered again from the message.
   return { ...resource, protoSpec: toBinary(LinkStatusSpecSchema, spec), yamlSpec: "" };
+}
+
+/** Replaces a configuration, which has the cluster's keys, by its hash. */
+function hashOnly(resource: CachedResource): CachedResource {
+  const { yamlMarshalled } = fromBinary(MachineConfigSpecSchema, resource.protoSpec);
+  const sha256 = createHash("sha256").update(yamlMarshalled).digest("hex");
+  const { schema } = TalosConfigHash;
+  return { ...resource, protoSpec: toBinary(schema, create(schema, { sha256 })), yamlSpec: "" };
 }
 
 function versionResource({ tag }: TalosVersionReply): CachedResource {

@@ -2,10 +2,13 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { MachineConfigSpecSchema } from "../../proto/gen/talos/config_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { TalosConfigHash } from "../../resources/talos_cache/config.ts";
 import { TalosHostnameStatus, TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import type { CachedResource } from "../../talos/reflector.ts";
@@ -142,5 +145,18 @@ Deno.test("a machine without a Version resource is asked for its version", async
       () => Promise.resolve({ tag: "v1.9.5", arch: "amd64", platform: "metal" }),
     );
     strictEqual(peekResource(state, TalosVersion, "m1/version")?.spec.version, "v1.9.5");
+  });
+});
+
+Deno.test("the copy of a configuration has only its hash", async () => {
+  await withState(async (state) => {
+    const [schema, yamlSpec] = [MachineConfigSpecSchema, "token: hunter2"];
+    const spec = create(schema, { yamlMarshalled: new TextEncoder().encode(yamlSpec) });
+    const ref = { namespace: "config", type: TalosConfigHash.type, id: "v1alpha1" };
+    const resource = { ...ref, protoSpec: toBinary(schema, spec), yamlSpec };
+    await createCachedCopies(state).apply("m", [{ kind: "put", resource }], askNobody);
+    const [copy] = state.snapshot(TalosConfigHash);
+    const sha256 = createHash("sha256").update(yamlSpec).digest("hex");
+    deepStrictEqual([copy?.yamlSpec, copy?.decode(TalosConfigHash.schema).sha256], ["", sha256]);
   });
 });

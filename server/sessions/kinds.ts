@@ -11,6 +11,7 @@ import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
 import { NethelpersScope } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { TalosInfo, TalosMember } from "../../resources/talos_cache/cluster.ts";
+import { TalosConfigHash } from "../../resources/talos_cache/config.ts";
 import * as hardware from "../../resources/talos_cache/hardware.ts";
 import * as network from "../../resources/talos_cache/network.ts";
 import * as runtime from "../../resources/talos_cache/runtime.ts";
@@ -35,6 +36,8 @@ function namespaceOf(type: string): string {
 export const CACHED_KINDS: readonly CachedKind[] = CACHED_TYPES.map(({ type }) => ({
   type,
   namespace: namespaceOf(type),
+  // In maintenance mode, Talos may refuse to show its configuration.
+  ...type === TalosConfigHash.type && { isOptional: true, filter: ({ id }) => id === "v1alpha1" },
 }));
 
 /** Talos reads these from the firmware and its image, once per boot. */

@@ -20,6 +20,7 @@ import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_se
 import { reportDiff } from "../plan/diff.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import { readTimeout } from "../usage.ts";
+import { warnOfDrift } from "./drift.ts";
 import { findTemplates, loadTemplates, type TemplateOptions } from "./files.ts";
 import { DELETION_TIMEOUT } from "./options.ts";
 import { reportRollouts } from "./rollouts.ts";
@@ -218,8 +219,10 @@ export async function diffTemplates(
 ): Promise<ChangePlan> {
   const { plan, sets, downgrades } = await planTemplates(request, { prune, dryRun: true });
   const waitsFor = sets.flatMap(({ waitsFor }) => waitsFor);
+  const drifts = await warnOfDrift(request, plan);
+  plan.preview?.actions.push(...drifts);
   // A plan without changes is not printed.
-  for (const { text } of hasChanges(plan) ? [] : downgrades) {
+  for (const { text } of hasChanges(plan) ? [] : [...downgrades, ...drifts]) {
     console.error(`batuta: warning: ${text}`);
   }
   // Without this, an unfinished sync would look like a cluster that matches its template.

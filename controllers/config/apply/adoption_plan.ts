@@ -35,8 +35,7 @@ import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import { changedSettings } from "../../../talos/config/effects/settings.ts";
-import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
-import { redactedText } from "./config_text.ts";
+import { redactedRunningText } from "./config_text.ts";
 
 /** The running configuration of a machine, and how the generated one differs. */
 export interface RunningConfig {
@@ -61,7 +60,8 @@ const REREAD_MS = 60_000;
 /** The number of differing settings that are named. */
 const NAMED = 12;
 
-function isBeingImported({ cluster, current }: Facts): boolean {
+/** Whether the running configuration has not been taken over yet. */
+export function isBeingImported({ cluster, current }: Pick<Facts, "cluster" | "current">): boolean {
   return isImporting(cluster) || current?.spec.importCheck !== undefined;
 }
 
@@ -93,9 +93,7 @@ export async function readRunningConfig(
   const result = generationError === ""
     ? await compare(talos, target, text, data, signal)
     : { differences: [], reboots: false, error: generationError };
-  // The running configuration has the values of secrets where the generated one has them.
-  const header = secretsHeaderOf(new TextDecoder().decode(data));
-  const redacted = redactedText(new TextEncoder().encode(header + text));
+  const redacted = redactedRunningText(text, data);
   const check = create(ImportCheckSchema, { version: config.metadata.version, ...result });
   return { sha256, redacted, check };
 }

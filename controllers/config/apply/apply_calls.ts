@@ -18,6 +18,7 @@ import { clear, type Refusals } from "../../disruption/guards.ts";
 import type { ApplyAction } from "../config_facts.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { isSameConfig } from "./config_text.ts";
+import { compareRunning } from "./drift.ts";
 
 /** The Talos calls of a configuration change. */
 export type ApplyPort = Pick<
@@ -68,7 +69,11 @@ export async function apply(
     ? await talos.readConfiguration(target, { signal })
     : undefined;
   const wanted = new TextDecoder().decode(config);
-  const { check = UNCHECKED } = facts;
+  const { check = UNCHECKED, current } = facts;
+  // The report of a change by another tool may still be on its way.
+  const found = present && current && !isFirst && !isSameConfig(present, wanted) &&
+    compareRunning(current.spec, facts.config, present);
+  if (found && found.drift) return { clusterMachineConfigVersion: "", ...previous, ...found };
   const willReboot = facts.current?.spec.preRebootBootId === facts.boot;
   try {
     if (present === undefined || !isSameConfig(present, wanted)) {

@@ -41,6 +41,7 @@ import { type ConfigAction, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "./return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
+import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
 import {
   appliedSpec,
@@ -188,6 +189,8 @@ function planApplyCall(
         ...newChange(facts, isRunning),
         ...beforeDryRun(facts, isRunning),
         applyingSha256: sha256,
+        // The reply to the configuration that this one replaces may have been lost.
+        expectedSha256s: expecting(current?.spec, applying === sha256 ? undefined : applying),
       },
       retryAfterMs: 0,
       ...(isRunning ? { action: { kind: "try", target, config: config.spec.data } } : {}),

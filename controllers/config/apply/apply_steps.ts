@@ -19,6 +19,7 @@ import { isLocked, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import type { Admission } from "../../verification/admission.ts";
 import { redactedText, secretHashesOf } from "./config_text.ts";
+import { expecting } from "./drift.ts";
 import { changeOf } from "./last_change.ts";
 import { isTalosReady, planReturn, type ReturnFacts } from "./return_plan.ts";
 import type { TrialAnswer } from "./trial_plan.ts";
@@ -75,9 +76,12 @@ export function applyPermanently(
   spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
   const { current, nowMs } = facts;
+  const { drift, expectedSha256s = [] } = current?.spec ?? {};
   const previous = {
     clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
     redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
+    ...drift && { drift },
+    ...expectedSha256s.length > 0 && { expectedSha256s },
   };
   const isConfirmation = current?.spec.trial !== undefined;
   return {
@@ -89,6 +93,13 @@ export function applyPermanently(
       lastChange: changeOf(previous, spec, nowMs),
       plannedTaints: plannedTaintsOf(current, config),
       setsNodeLabels: true,
+      // Up to Talos 1.13, the previous configuration stays active until the reboot.
+      ...spec.preRebootBootId !== "" && {
+        expectedSha256s: expecting(
+          current?.spec,
+          drift?.sha256 ?? previous.clusterMachineConfigSha256,
+        ),
+      },
     },
     // Without a reboot, no event may trigger the next reconcile.
     ...(isRunning ? { retryAfterMs: 1_000 } : {}),

@@ -79,6 +79,13 @@ import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { ADMISSION, withProbes } from "../../verification/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
+import {
+  DRIFT_INPUTS,
+  type DriftFacts,
+  planDrift,
+  readUnexpectedConfig,
+  withDriftReason,
+} from "./drift_plan.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -127,6 +134,7 @@ const INPUTS = {
   encryption: ENCRYPTION_SOURCES,
   imageRisk: INSTALL_RISK_SOURCES,
   risks: CONFIG_RISK_SOURCES,
+  ...DRIFT_INPUTS,
   slotState: SLOT_STATE,
   admission: ADMISSION,
   disruption: derived({ own: one(MachineDisruption) }, ({ own }) => own?.spec),
@@ -164,6 +172,9 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         { ...options.inputs, stage: options.inputs.live?.stage },
         options.signal,
       ),
+      unexpectedConfig: isLeaving(machine, options.inputs)
+        ? undefined
+        : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
       trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
       ...await checkHealth(ports, gate, machine, reader, options),
       riskHold: await findConfigHold(machine, options.inputs, reader),
@@ -213,13 +224,14 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
 /** Decides the next call to the machine. */
 export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts & GateFacts & ImportFacts,
+  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
   if (facts.current?.spec.removal !== undefined) {
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
   }
-  const plan = planImport(machine, facts) ?? planInstalled(machine, facts, planApply);
+  const plan = planImport(machine, facts) ?? planDrift(machine, facts) ??
+    withDriftReason(planInstalled(machine, facts, planApply), facts);
   // The node goes back into service when the change is complete, or is given up.
   return plan.kind === "write" && plan.spec.disruptionTicket && plan.spec.gate !== GateState.PENDING
     ? { ...plan, spec: { ...plan.spec, disruptionTicket: "" } }

@@ -8,6 +8,7 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import { hashSecrets, type SecretHashes } from "../../../talos/config/effects/secret_hashes.ts";
 import { readSettings } from "../../../talos/config/effects/settings.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
+import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 
 /** Every reconcile of a machine with a pending change needs the same redacted text again. */
 const REDACTED = new WeakMap<Uint8Array, string>();
@@ -17,6 +18,12 @@ export function redactedText(config: Uint8Array): string {
   const text = REDACTED.get(config) ?? redact(config);
   REDACTED.set(config, text);
   return text;
+}
+
+/** Redacts a machine's text, which has the values of secrets where the generated one has them. */
+export function redactedRunningText(running: string, generated: Uint8Array): string {
+  const header = secretsHeaderOf(new TextDecoder().decode(generated));
+  return redact(new TextEncoder().encode(header + running));
 }
 
 const HASHES = new WeakMap<Uint8Array, SecretHashes>();

@@ -43,6 +43,7 @@ import { findLastChange } from "../../config/apply/last_change.ts";
 import { ROLLBACK_HOLD } from "../../incident/rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
+import { driftRisk, findDriftRisks } from "./drift.ts";
 import { FLANNEL } from "./fields.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
@@ -205,7 +206,11 @@ export async function readConfigRisks(
     ),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
-  return [...risks, ...await readVirtualIpRisks(machine, wanted, running, reader)];
+  return [
+    ...risks,
+    ...findDriftRisks(status, wanted.redacted),
+    ...await readVirtualIpRisks(machine, wanted, running, reader),
+  ];
 }
 
 /** Whether a configuration that a running machine does not have yet would stop its pods. */
@@ -277,10 +282,14 @@ export const PENDING_CONFIG_RISKS: Input<TypesOf<typeof OF_MEMBERS>, LocatedRisk
       const { id } = member.metadata;
       const config = (await reader.find(ClusterMachineConfig, id))?.spec.data;
       const status = await reader.find(ClusterMachineConfigStatus, id);
-      if (config === undefined || isApplied(config, status)) continue;
+      const drift = status?.spec.drift;
+      if (config === undefined || isApplied(config, status) && drift === undefined) continue;
       // A leaving machine often loses its patches, and gets no further configuration.
       const node = await reader.find(MachineSetNode, id);
       if (isBeingRemoved(member.metadata, node?.metadata)) continue;
+      if (drift && isApplied(config, status)) {
+        found.push({ risk: driftRisk(drift), machines: [id] });
+      }
       await longLoops.pause();
       const risks = await readConfigRisks(member, config, status, reader);
       found.push(...risks.map((risk) => ({ risk, machines: [id] })));

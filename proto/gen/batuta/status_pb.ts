@@ -16,9 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/status.proto.
  */
 export const file_batuta_status: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEiaQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCWIGcHJvdG8z",
-  );
+  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEiaQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCWIGcHJvdG8z");
 
 /**
  * The health of the state store.
@@ -68,3 +66,4 @@ export type BackendStatusSpec = Message<"batuta.BackendStatusSpec"> & {
  */
 export const BackendStatusSpecSchema: GenMessage<BackendStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_status, 0);
+

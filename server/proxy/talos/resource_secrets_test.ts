@@ -4,6 +4,7 @@ import { doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { ListResponseSchema, WatchResponseSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
 import { CACHED_TYPES } from "../../../resources/talos_cache/cached_types.ts";
+import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import { encodeMessage } from "../../../rpc/grpc/service.ts";
 import { cleanResources } from "./resource_secrets.ts";
 
@@ -29,6 +30,8 @@ Deno.test("cleanResources() knows every copied type that the state API hides", (
     resource: { spec: { yamlSpec: "a: jointoken=b\n" } },
   });
   for (const { type } of CACHED_TYPES.filter(({ access }) => access === "hidden")) {
+    // Talos marks it as sensitive, so the proxy refuses it.
+    if (type === TalosConfigHash.type) continue;
     match(decoder.decode(cleanResources(reply, type, false)), /jointoken=REDACTED/, type);
   }
 });

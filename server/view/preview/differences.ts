@@ -149,8 +149,9 @@ function talosOf({ before }: PreviewContext, id: string): string | undefined {
 export function findLagging({ before }: Pick<PreviewContext, "before">, id: string) {
   const status = peekResource(before, ClusterMachineConfigStatus, id);
   const data = peekResource(before, ClusterMachineConfig, id)?.spec.data;
-  if (!status?.spec.redactedCurrentMachineConfig || !data || isApplied(data, status)) return;
-  return status.spec.applyingSha256 ? undefined : status;
+  if (!status?.spec.redactedCurrentMachineConfig || !data) return undefined;
+  if (status.spec.drift !== undefined) return status;
+  return isApplied(data, status) || status.spec.applyingSha256 ? undefined : status;
 }
 
 /** Hashes all that a member's diff depends on; `undefined` if its inputs stay, or are hidden. */

@@ -10,6 +10,7 @@ import { limitOf } from "../../../controllers/rollout/machine_set_slots.ts";
 import { hasCanary } from "../../../controllers/rollout/parallelism.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { Code } from "../../../rpc/grpc/status.ts";
@@ -92,6 +93,7 @@ export async function forecast(
   predictedRisks.push(...joining?.risks ?? [], ...pruning.risks);
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
+  predicted.push(...risks.flatMap(warnOfHold));
   const listed = (ids: readonly string[]) => ({
     count: ids.length,
     machines: ids.slice(0, MAX_LISTED).filter((id) =>
@@ -128,6 +130,13 @@ export async function forecast(
       ...listed(machines),
     })),
   };
+}
+
+/** A risk from an earlier change does not refuse the write, but it holds the machines. */
+function warnOfHold({ id, cluster, count, machines, verdict, isExisting }: Risk): Effect[] {
+  if (!isExisting || verdict < RiskVerdict.UNACKNOWLEDGED || count === 0) return [];
+  const text = `${counted({ length: count })} will wait because of the risk ${id}.`;
+  return [{ ref: refOf(Cluster, cluster), machines, text }];
 }
 
 /** An existing error is only a warning, so that users can fix one of two invalid patches. */
