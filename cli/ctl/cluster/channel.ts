@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster channel`: shows or sets the release channel of a cluster. @module */
+/** Shows or sets the release channel of a cluster. @module */
 
 import { retryOnConflict } from "../../../base/retry.ts";
 import { oneLine } from "../../../base/words.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster disruptions`: shows or sets how a cluster's machines are taken down. @module */
+/** Shows or sets how a cluster's machines are taken down. @module */
 
 import { retryOnConflict } from "../../../base/retry.ts";
 import { oneLine } from "../../../base/words.ts";

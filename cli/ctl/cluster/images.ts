@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl cluster images`: shows a cluster's image sources, and moves it to the server's. @module */
+/** Shows a cluster's image sources, and moves it to the server's. @module */
 
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";

@@ -229,6 +229,9 @@ Deno.test("planClusterMachineConfig() refuses a document that Talos would ignore
   const texts = [
     "{apiVersion: v1alpha1, kind: KubeAuthenticationConfig, configuration: {jwt: []}}",
   ];
-  match(generateMember({ talos: "v1.14.1", texts }).spec.generationError, /cluster contract/);
+  match(
+    generateMember({ talos: "v1.14.1", texts }).spec.generationError,
+    /cluster set CLUSTER --contract/,
+  );
   strictEqual(generateMember({ contract: "v1.14", texts }).spec.generationError, "");
 });

@@ -28,7 +28,8 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** How a cluster gets the documents of Talos 1.14. */
-export const RAISE_CONTRACT = 'raise the cluster\'s contract with "batuta ctl cluster contract"';
+export const RAISE_CONTRACT =
+  'raise the cluster\'s contract with "batuta ctl cluster set CLUSTER --contract VERSION"';
 
 const NO_INSTALL_DISK = "either install disk or diskSelector should be defined";
 

@@ -217,7 +217,10 @@ Deno.test("a setting without a v1alpha1 form stays a document, or names the cont
   match(errorsOf(backend, "v1.13").join(), /requires Talos 1\.14/);
   const probes = applyConvertedPatches(base, [doc("KubeAPIServerConfig", "startupProbes: false")]);
   const advice = adviseOnConflicts(loadConfig(probes));
-  match(errorsOf(probes).map((error) => advice.get(error)).join(), /cluster contract/);
+  match(
+    errorsOf(probes).map((error) => advice.get(error)).join(),
+    /cluster set CLUSTER --contract/,
+  );
 });
 
 Deno.test("raising the contract changes only the settings that have new defaults", () => {
