@@ -8,8 +8,13 @@ import type { Obstacle, Update } from "../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { ask } from "./answers.ts";
 
-/** A list also works with an older server, and for a caller who may read no waits. */
-const NO_ANSWER = new Set(["invalidArgument", "failedPrecondition", "permissionDenied"]);
+/** A list also works with an older server, and for a caller who may open no further watch. */
+const NO_ANSWER = new Set([
+  "invalidArgument",
+  "failedPrecondition",
+  "permissionDenied",
+  "resourceExhausted",
+]);
 
 const MAX_WARNINGS = 3;
 

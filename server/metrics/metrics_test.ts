@@ -35,6 +35,7 @@ import { etcdMetrics } from "./etcd.ts";
 import { createExpiryReader } from "./expiries.ts";
 import { machineMetrics } from "./machines.ts";
 import { scrapedGauge } from "./scraped_gauge.ts";
+import { problemMetrics } from "./problems.ts";
 
 async function withState(
   body: (state: StateCore, registry: Registry, signal: AbortSignal) => Promise<void>,
@@ -121,6 +122,20 @@ Deno.test("batuta_machines follows the machines, and names none", () =>
     await put("uuid-2", false);
     await untilScraped(registry, 'machines{state="free"} 1', 'machines{state="offline"} 1');
     doesNotMatch(await registry.metrics(), /uuid/);
+  }));
+
+Deno.test("batuta_problems counts the machines of each cluster and code", () =>
+  withState(async (state, registry, signal) => {
+    const options = { state, clock: systemClock, signal };
+    problemMetrics(registry, { ...options, fleet: shareFleet(options) });
+    for (const [id, cluster] of [["1", "a"], ["2", "a"], ["unused", ""]] as const) {
+      await putResource(state, MachineStatus, { id, spec: { cluster } });
+    }
+    await untilScraped(
+      registry,
+      'problems{cluster="a",code="MachineDisconnected",severity="blocked"} 2',
+    );
+    doesNotMatch(await registry.metrics(), /cluster=""/);
   }));
 
 Deno.test("a scrape does not wait for etcd, and samples it at most once a minute", () =>

@@ -283,6 +283,14 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     const { rows, removed } = await tab.subscribe(FLEET);
     deepStrictEqual([...new Set(rows.values().map(({ cluster }) => cluster))], [own]);
     strictEqual((await tab.client.search({ text: other })).total, 0);
+    await using reader = await openTab(await server.as("reader", "Reader"));
+    const troubled = async (of: typeof tab) => {
+      const { explanation } = await of.subscribe({ case: "problems", value: true });
+      return new Set(explanation?.obstacles.flatMap(({ clusters }) => clusters));
+    };
+    const all = await troubled(reader);
+    ok(all.size > 1);
+    deepStrictEqual([...await troubled(tab)], all.has(own) ? [own] : []);
     const [id = ""] = rows.keys();
     const foreign = fleet.ids.find((each) => !rows.has(each)) ?? "";
     const refs = [refOf(Cluster, other), refOf(Cluster, "none"), refOf(MachineStatus, foreign)];

@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<TokenInfo>[] = [
     grow: 2,
     cell: ({ description, rule }) => description || rule && `exchanged by the rule ${rule}`,
   },
-  { title: "ID", isSpare: true, width: 150, cell: ({ id }) => <Text mono value={id} /> },
+  { title: "ID", isSpare: true, width: 170, cell: ({ id }) => <Text mono value={id} /> },
   {
     title: "Limited to",
     isSpare: true,
