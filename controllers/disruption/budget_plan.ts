@@ -140,17 +140,38 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   );
   const spec = create(ClusterDisruptionsSpecSchema, {
     grants: [...grants.values()],
-    waits: waits.map(({ claim, reason }) => ({
-      machine: claim.machine,
-      reason: reason.message,
-      reasonCode: reason.code,
-      mustYield: mustYield(claim, reason, nowMs),
-    })),
+    waits: waits.map(({ claim, reason }, place) => {
+      const { message, code } = isFarBack(place, reason.code)
+        ? DisruptionReason.WaitingForDisruptionBudget()
+        : reason;
+      const { machine } = claim;
+      return {
+        machine,
+        reason: message,
+        reasonCode: code,
+        mustYield: mustYield(claim, reason, nowMs),
+      };
+    }),
     unavailable: isExhausted ? facts.down.filter((machine) => !grants.has(machine)) : [],
     ...runsJobs && facts.jobs.length > 0 && grants.size === kept.length && { checkRound: round },
     ...rememberSuspect(suspect, ended.length > 0, checked, facts),
   });
   return { spec, needsChecks: checked.length > 0 };
+}
+
+/** The reasons that change with each machine's turn. */
+const OF_TURN: readonly string[] = [
+  DisruptionReason.WaitingForDisruptionBudget.code,
+  DisruptionReason.WaitingForHealthChecks.code,
+  DisruptionReason.HealthCheckFailed.code,
+];
+
+/**
+ * Whether a machine only waits for its turn, behind several others. They report the details, and its
+ * own reason stays the same, so that their turns cost it no work.
+ */
+export function isFarBack(place: number, reasonCode: string): boolean {
+  return place >= 3 && OF_TURN.includes(reasonCode);
 }
 
 function byTurn(a: Claim, b: Claim): number {

@@ -33,7 +33,7 @@ import { HEALTH_POLL_MS } from "../health/gate.ts";
 import { type Demand, findRequest, listDemands } from "./demands.ts";
 import { LOST_MS, NO_API_MS } from "./timers.ts";
 import { applies, asGuarded, findRefusal } from "./guards.ts";
-import { admits } from "./budget_plan.ts";
+import { admits, isFarBack } from "./budget_plan.ts";
 import { decideCondition } from "../health/condition.ts";
 import type {
   Changes,
@@ -109,7 +109,18 @@ export function planDisruption(
     });
   }
   const situation = { ...facts, id: machine.metadata.id, record, demands };
-  return write(machine, record, STEPS[record.step](situation));
+  const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
+  return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
+    ? plan
+    : { ...plan, retryAfterMs };
+}
+
+/** No timer runs for a ready worker in a long queue. Its status or its place in the queue wakes it. */
+function isOnlyQueued({ id, record, budget, evidence }: Situation, reasonCode = ""): boolean {
+  const place = budget?.waits.findIndex(({ machine }) => machine === id) ?? -1;
+  return record.step === Step.QUEUED && !record.cordoned && isFarBack(place, reasonCode) &&
+    evidence?.live !== undefined && evidence.controlPlane === undefined &&
+    record.unreadySince === undefined;
 }
 
 /** The fields that ask for a new grant. */

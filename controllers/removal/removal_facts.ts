@@ -53,6 +53,7 @@ import {
   runFinalCheck,
   UNCHECKED,
 } from "../disruption/final_check.ts";
+import { MachineDisruptionSpec_Step as DisruptionStep } from "../../proto/gen/batuta/disruption_pb.ts";
 import { findMachineNode, isStaying, type MachineNode } from "../disruption/machine_node.ts";
 import { HAS_HEALTH_CHECKS } from "../disruption/policy.ts";
 import { listConnected } from "../etcd/survey.ts";
@@ -105,6 +106,8 @@ export interface RemovalFacts {
   /** The check of the next destructive call: leaving etcd, or the reset. */
   readonly check: FinalCheck;
   readonly hasChecks?: boolean;
+  /** The machine has no grant of the disruption budget yet. */
+  readonly isQueued?: boolean;
   /** The disks that a user has asked to wipe too. */
   readonly dataDisks?: readonly DataDisk[];
 }
@@ -194,6 +197,8 @@ export async function gatherRemovalFacts(
       ? UNCHECKED
       : await runFinalCheck(machine, intent, { ports, reader, signal }),
     hasChecks,
+    isQueued: (await reader.find(MachineDisruption, machine.metadata.id))?.spec.step ===
+      DisruptionStep.QUEUED,
     nowMs: ports.clock.nowMs(),
     isObserved,
     isForced: forced !== undefined,

@@ -130,6 +130,9 @@ export function planRemoval(
     if (progress.step !== step) return { ...store({ step, since }), waiting, retryAfterMs: 0 };
     if (outcome.kind === "wait") {
       if (outcome.progress) return { ...store(outcome.progress), waiting, retryAfterMs: 0 };
+      // The machine's MachineDisruption changes when its turn comes.
+      const isTurn = waiting.code === DisruptionReason.WaitingForDisruptionBudget.code;
+      if (isTurn && removal.isQueued) return { ...keep, waiting };
       return {
         ...keep,
         waiting,

@@ -36,7 +36,8 @@ const UPTIME_MS = 120_000;
 /** Open for the second half of every ten minutes. */
 const WINDOW = { cron: "5,15,25,35,45,55 * * * *", duration: "5m" };
 
-const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
+/** The Job of a health check. */
+export const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
 
 /** Starts the machines, and stores what an earlier server process has left. */
 export async function createCluster(

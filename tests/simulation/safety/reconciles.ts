@@ -13,9 +13,10 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createCluster, SET_SIZE } from "./cluster.ts";
+import { createCluster, JOB, SET_SIZE } from "./cluster.ts";
 import { FIRST_VERSION, type Machine } from "./machine.ts";
 import { Oracle } from "./oracle.ts";
 import { Server } from "./server.ts";
@@ -97,9 +98,20 @@ export async function countReconciles(
   }
 }
 
-/** Removes what a seed draws: volumes, windows, and limits above one. */
+/** The sum over all controllers and causes. */
+export function totalOf(counts: ReadonlyMap<string, number>): number {
+  return counts.values().reduce((sum, count) => sum + count, 0);
+}
+
+/** Replaces what a seed draws: a health check, no volumes, no windows, and limits of one. */
 async function simplify(world: World): Promise<void> {
   world.volumes = [];
+  const inCluster = { [LABEL_CLUSTER]: CLUSTER };
+  await putResource(world.state, KubernetesHealthCheck, {
+    id: CLUSTER,
+    labels: inCluster,
+    spec: { job: JOB },
+  });
   await putResource(world.state, ClusterMaintenance, { id: CLUSTER, spec: {} });
   await putResource(world.state, Cluster, {
     id: CLUSTER,
