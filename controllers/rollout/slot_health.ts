@@ -10,10 +10,11 @@
  */
 
 import { type FactsOf, lookup, many, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource, writtenMs } from "../../cosi/resource.ts";
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
@@ -31,7 +32,7 @@ import { selectForBaseline } from "./canary.ts";
 import { listEnded } from "./slot_plan.ts";
 import { candidatesOf, queueOf, RECENT, type Regression, type SlotFacts } from "./slot_queue.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
-import { LOST_MS } from "../disruption/timers.ts";
+import { ETCD_DOWN_MS, LOST_MS } from "../disruption/timers.ts";
 
 /** The state of the machines of a set. */
 export const MEMBER_INPUTS = {
@@ -89,8 +90,17 @@ export async function withHealth(
     ...checked,
     baselines: new Map(baselines.map(({ id, findings }) => [id, findings])),
     outcomes: new Map(baselines.map(({ id, outcomes }) => [id, outcomes])),
-    unsettled: baselines.filter(({ isSettled }) => !isSettled).map(({ id }) => id),
+    unsettled: baselines.filter(({ id, findings, isSettled }) =>
+      !isSettled || findings.some(({ check }) => check === "etcd") && isStarting(id, facts, members)
+    ).map(({ id }) => id),
   };
+}
+
+/** etcd may start later than a short stabilization period ends, and must not be tolerated then. */
+function isStarting(id: string, { etcd, nowMs }: SlotFacts, { summaries }: Members): boolean {
+  const status = findById(summaries, id);
+  return etcd !== undefined && status?.spec.stage === Stage.BOOTING &&
+    Math.abs(nowMs - writtenMs(status.metadata)) < ETCD_DOWN_MS;
 }
 
 async function findRegressions(

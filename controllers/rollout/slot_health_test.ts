@@ -1,17 +1,26 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, fakeComponents, HEALTHY_KUBERNETES } from "../health/testing.ts";
 import { machineSetSlotsController } from "./machine_set_slots.ts";
@@ -133,5 +142,35 @@ Deno.test("no healthy machine is upgraded before a broken one that is due for it
   await harness.update(...due("a", false, { returnedSlot: 2n }));
   await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
     strictEqual(spec.slots[0]?.machine, "b");
+  });
+});
+
+Deno.test("a control plane that has just booted gets no slot that tolerates its etcd", async () => {
+  let offsetMs = 0;
+  await using harness = startHarness(machineSetSlotsController({
+    talos: {
+      ...fakeEtcd("a"),
+      etcdStatus: () => Promise.reject(new CodedError("unavailable", "etcd is not running")),
+      readComponents: () => Promise.resolve({ ...fakeComponents(true), isEtcdHealthy: false }),
+    },
+    kubernetes: HEALTHY_KUBERNETES,
+    clock: { ...systemClock, nowMs: () => systemClock.nowMs() + offsetMs },
+  }));
+  const labels = { ...LABELS, [LABEL_CONTROL_PLANE_ROLE]: "" };
+  await createRunningMachine(harness, "a");
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await harness.create(ClusterMaintenance, "c", { controlPlaneWatch: "1s" });
+  await harness.create(ClusterMachine, "a", {}, { labels });
+  await harness.create(ClusterMachineStatus, "a", { stage: Stage.BOOTING }, { labels });
+  await harness.create(ClusterMachineConfigStatus, "a", WANTS, { labels });
+  await harness.create(MachineSet, "s", {}, { labels });
+  await untilSlots(harness, "", "WaitingForHealthBaseline", /etcd/);
+  offsetMs += 5_000;
+  await report(harness, "a", { slotRequest: SlotRequest.UNHEALTHY });
+  await harness.settled();
+  await untilSlots(harness, "", "WaitingForHealthBaseline");
+  offsetMs += 30_000;
+  await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
+    notStrictEqual(spec.reasonCode, "WaitingForHealthBaseline");
   });
 });
