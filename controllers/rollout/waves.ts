@@ -31,6 +31,15 @@ export function waveSize(passed: number, workers: number, isInert: boolean): num
   return Math.min(passed + 1, isInert ? Infinity : Math.max(1, Math.floor(workers * WAVE_SHARE)));
 }
 
+/** How many waves the pending workers of a set need. */
+export function countWaves(pending: number, workers: number, isInert: boolean, passed = 0): number {
+  let waves = 0;
+  for (let done = passed; done < passed + pending; waves++) {
+    done += waveSize(done, workers, isInert);
+  }
+  return waves;
+}
+
 /**
  * The machines that join the present wave, or start the next one.
  *

@@ -90,3 +90,16 @@ Deno.test("a rollback skips the etcd downgrade only when Talos reports etcd as d
   const live = running("etcd not healthy");
   strictEqual((await repeat("downgradeEtcd", ETCD_STEP, { talos }, { live })).step, Step.INSTALL);
 });
+
+Deno.test("a pull that fails ahead of a machine's turn stops nothing", async () => {
+  let pulls = 0;
+  const pullInstaller = () =>
+    Promise.reject(new CodedError("unavailable", `pull ${++pulls} fails`));
+  const { obstacle, error } = await repeat("pullAhead", {}, { talos: { pullInstaller } }, {
+    referenceOf: () => "installer",
+    hasInstallArgs: () => false,
+    slotState: { joinsEtcd: false } as CallFacts["slotState"],
+  });
+  strictEqual(pulls, 5);
+  strictEqual(obstacle ?? error, undefined);
+});

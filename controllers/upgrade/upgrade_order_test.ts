@@ -6,7 +6,7 @@ import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/bat
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { orderUpgrades } from "./upgrade_order.ts";
+import { listUpNext, orderUpgrades } from "./upgrade_order.ts";
 
 const SPECS = {
   "+": { standing: UpgradeState.CURRENT },
@@ -25,7 +25,7 @@ const SPECS = {
  * Control planes (the first is the etcd leader) and workers with a parallelism of two, one
  * character each.
  */
-function order(picture: string, isReverting = false): string {
+function factsOf(picture: string) {
   const machines = picture.split(" ").flatMap((signs, isWorker) =>
     [...signs].map((sign, index) =>
       fakeResource(MachineUpgrade, `${isWorker ? "w" : "c"}${index}`, {
@@ -39,13 +39,11 @@ function order(picture: string, isReverting = false): string {
   const sets = [
     fakeResource(MachineSet, "w", { upgradeStrategyConfig: { rolling: { maxParallelism: 2 } } }),
   ];
-  const { next, reason } = orderUpgrades({
-    version: "2",
-    machines,
-    sets,
-    isReverting,
-    leader: "c0",
-  });
+  return { version: "2", machines, sets, leader: "c0" };
+}
+
+function order(picture: string, isReverting = false): string {
+  const { next, reason } = orderUpgrades({ ...factsOf(picture), isReverting });
   return reason?.message ?? next.map(({ metadata }) => metadata.id).join();
 }
 
@@ -78,4 +76,15 @@ Deno.test("orderUpgrades() lets only a failure block a rollback", () => {
     "c1",
   ]);
   match(order("+++ f.", true), /stopped at w0/);
+});
+
+Deno.test("listUpNext() names the machines of the next turn, while others are being upgraded", () => {
+  const upNext = (picture: string) =>
+    listUpNext(factsOf(picture)).map(({ metadata }) => metadata.id).join();
+  deepStrictEqual(["... ...", ".>. ...", ">++ l...", "+++ >>+...."].map(upNext), [
+    "",
+    "c0,c2",
+    "w1,w2",
+    "w3,w4",
+  ]);
 });

@@ -371,3 +371,15 @@ Deno.test("the installation does not start while a requested reboot may be about
 Deno.test("planMachineUpgrade() ends the drain of a machine that is locked meanwhile", () => {
   match(decide({ step: Step.DRAIN }, LOCKED), /^UPGRADING RELEASE/);
 });
+
+Deno.test("the next machine pulls its image once ahead of its turn, and again in it", () => {
+  const [due, facts] = [{ standing: UpgradeState.DUE, boot: "" }, {
+    isAdmitted: false,
+    isUpNext: true,
+  }];
+  strictEqual(plan(due, { isAdmitted: false }).action, undefined);
+  strictEqual(plan(due, facts).action?.call, "pullAhead");
+  const pulled = recordAfter(due, facts);
+  strictEqual(plan(pulled, facts).action, undefined);
+  strictEqual(plan(recordAfter(pulled, {}), {}).action?.call, "pull");
+});
