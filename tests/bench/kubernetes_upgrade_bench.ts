@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Measures a Kubernetes upgrade of three control planes, with the default timers. The sizes are
+ * numbers of workers. `BATUTA_BENCH_SPEED` sets the pace of the machines; 1 is that of real ones.
+ *
+ * @module
+ */
+
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { createResource } from "../support/server_process.ts";
+import { sized } from "./figures.ts";
+import { untilAll } from "./fleet_client.ts";
+import { secondsSince } from "./fleet_site.ts";
+import {
+  CLUSTER,
+  compare,
+  type Figure,
+  goal,
+  NEXT,
+  readSizes,
+  type Release,
+  setVersion,
+  startCluster,
+} from "./rollout_site.ts";
+
+const UPGRADE_MS = 30 * 60_000;
+const SPEED = Number(Deno.env.get("BATUTA_BENCH_SPEED") || 50);
+
+async function measure(release: Release, workers: number): Promise<Figure[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const server = await startCluster(cleanup, release, { controlPlanes: 3, workers, speed: SPEED });
+  await createResource(server.state, ClusterMaintenance, CLUSTER, {
+    controlPlaneWatch: sized("", "1s"),
+  });
+  const startMs = performance.now();
+  await setVersion(server, "kubernetesVersion");
+  const isDone = goal(
+    KubernetesUpgradeStatus,
+    (spec) => spec.lastUpgradeVersion === NEXT.kubernetesVersion,
+  );
+  await untilAll(server.state, isDone, 1, AbortSignal.timeout(UPGRADE_MS));
+  const name = `Kubernetes upgrade of 3 + ${workers} machines at speed ${SPEED}`;
+  return [[name, secondsSince(startMs), "s"]];
+}
+
+await compare(readSizes(sized(3, 1)).map((workers) => (release) => measure(release, workers)));
