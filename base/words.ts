@@ -34,3 +34,11 @@ export function listedNames(names: readonly string[], most = 3): string {
   const shown = names.slice(0, most).join(", ");
   return names.length > most ? `${shown} and ${names.length - most} more` : shown;
 }
+
+/** Rounds an estimated duration: "about 7 minutes", "about 2.5 hours". */
+export function aboutDuration(seconds: number): string {
+  const minutes = Math.max(1, Math.round(seconds / 60));
+  if (minutes === 1) return "about a minute";
+  if (minutes >= 105) return `about ${Math.round(minutes / 30) / 2} hours`;
+  return `about ${minutes < 20 ? minutes : 5 * Math.round(minutes / 5)} minutes`;
+}

@@ -2,7 +2,7 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
-import { oneLine, wordsOf } from "../../../base/words.ts";
+import { aboutDuration, oneLine, wordsOf } from "../../../base/words.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import {
   type ClusterProgress,
@@ -56,13 +56,14 @@ export async function runClusterStatus(
       );
     for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
       const { phase, blockers: [blocker], tree } = view;
+      const timeLeft = view.secondsLeft > 0 ? [`${aboutDuration(view.secondsLeft)} left`] : [];
       const isGone = phase === "";
       const isDone = !isLive || !watch && blocker === undefined;
       const isLast = isDone || isGone || Date.now() >= untilMs;
       if (!isData(output)) {
         const advice = isLast ? (await ownProblems()).flatMap(adviceOf) : [];
         if (tree && (isChanged || isLast)) {
-          show((isBrief) => [...draw(tree, isBrief), ...advice], isLast);
+          show((isBrief) => [...draw(tree, isBrief), ...timeLeft, ...advice], isLast);
         }
       } else if (!isGone && (watch ? isChanged : isLast)) {
         const data = await describe(
@@ -102,6 +103,7 @@ async function describe(
   return {
     ...rowOf(status, problems),
     rolledOut: blockers.length === 0,
+    secondsLeft: progress.secondsLeft || null,
     blockers: blockers.map(({ kind, id, message, isFailure }) => (
       { kind: wordsOf(Blocker[kind]).replaceAll(" ", "-"), id, message, failed: isFailure }
     )),

@@ -29,7 +29,7 @@ import { applyChanges, hasChanges, planOperation, refusalOf } from "../plan/chan
 import { usageError } from "../../usage.ts";
 import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
-import { oneLine } from "../../../base/words.ts";
+import { aboutDuration, oneLine } from "../../../base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
@@ -100,7 +100,8 @@ async function follow(
   untilMs: number,
 ): Promise<void> {
   let [shown, lastOkMs] = ["", Date.now()];
-  for await (const { view: { phase, upgrade, blockers } } of progressFrames(server, id)) {
+  for await (const { view } of progressFrames(server, id)) {
+    const { phase, upgrade, blockers, secondsLeft } = view;
     if (phase !== "running" || upgrade === undefined) {
       throw new CodedError("notFound", `Cluster "${id}" is being removed`);
     }
@@ -114,7 +115,8 @@ async function follow(
     const blocker = blockers.find(({ kind }) => AWAITED.includes(kind));
     const text = upgrade.isDone && blocker ? oneLine(blocker.message) : upgrade.text;
     const error = upgrade.isDone && blocker?.isFailure ? text : upgrade.error;
-    if (text !== shown) writeOutput(`${new Date().toTimeString().slice(0, 8)} ${text}\n`);
+    const left = secondsLeft > 0 ? ` (${aboutDuration(secondsLeft)} left)` : "";
+    if (text !== shown) writeOutput(`${new Date().toTimeString().slice(0, 8)} ${text}${left}\n`);
     shown = text;
     if (blocker === undefined) return;
     if (error === "") lastOkMs = Date.now();

@@ -65,12 +65,20 @@ export interface PreviewContext {
   pause(): Promise<void>;
 }
 
+/** The time that a rollout needs in one machine set. */
+export interface SetDuration {
+  readonly ms: number;
+  /** Its machines wait for those of the other sets, by an order or by the disruption budget. */
+  readonly isInSequence: boolean;
+}
+
 /** A predicted effect; without a weight, it is a warning. */
 export interface Effect {
   readonly ref: Ref;
   readonly text: string;
   readonly weight?: Weight;
   readonly machines?: readonly string[];
+  readonly duration?: SetDuration;
   /** Set if the machines, all of one set, are taken down: why, and how many of them at once. */
   readonly disruption?: {
     readonly purpose: DisruptionPurpose;

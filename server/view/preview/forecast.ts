@@ -29,6 +29,8 @@ import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictDurations } from "./duration.ts";
+import { waveChangeOf } from "../../../controllers/rollout/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
@@ -83,7 +85,11 @@ export async function forecast(
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
   ];
-  all.push(...predictUntested(context, all), ...await predictDisruptions(context, all));
+  all.push(
+    ...predictUntested(context, all),
+    ...await predictDisruptions(context, all),
+    ...predictDurations(all),
+  );
   const predicted = [
     ...new Map(all.map((each) => [`${each.ref.id} ${each.text} ${each.machines ?? ""}`, each]))
       .values(),
@@ -164,11 +170,17 @@ async function predictConfigEffects(
 ): Promise<Effect[]> {
   const of = (wanted: Reboot): Member[] =>
     answered.flatMap(({ reboot, members }) => reboot === wanted ? members : []);
+  const changes = new Map(answered.flatMap(({ reboot, members, settings }) => {
+    const change = reboot === Reboot.NO && settings ? waveChangeOf(settings) : undefined;
+    return members.map((member) => [member, change] as const);
+  }));
   const effectsOf = (members: Member[], weight: Weight, words: (machines: string) => string) =>
     predictRollout(context, members, {
       weight,
       words,
       hasCanary,
+      changeOf: (member) => changes.get(member),
+      work: weight === Weight.REBOOTS ? "reboot" : "apply",
       purpose: weight === Weight.REBOOTS ? DisruptionPurpose.CONFIG : undefined,
       limitOf: (set) => limitOf(set, true),
     });

@@ -103,7 +103,8 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
     weight: Weight.REBOOTS,
     limitOf: upgradeLimitOf,
     purpose: DisruptionPurpose.UPGRADE,
-  };
+    work: "upgrade",
+  } as const;
   return [
     ...await predictRollout(context, by.version, {
       ...upgrade,
@@ -123,6 +124,7 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       from.kubernetesVersion === to.kubernetesVersion ? [] : members,
       {
         weight: Weight.RESTART,
+        work: "kubernetes",
         words: (machines) =>
           `Restarts Kubernetes as version ${to.kubernetesVersion}${
             noteOn("kubernetesVersion")

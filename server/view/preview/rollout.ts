@@ -11,7 +11,7 @@ import { etcdFaultOf, isEtcdMember } from "../../../controllers/cluster/etcd_hea
 import { canSpareOne } from "../../../controllers/etcd/quorum.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
@@ -23,6 +23,10 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
+import { assumeTurnMs, type Work } from "./duration.ts";
+import { hasWaves } from "../../../controllers/rollout/parallelism.ts";
+import { countWaves, type WaveChange, waveSize } from "../../../controllers/rollout/waves.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** The action that a rollout performs on members. */
@@ -35,6 +39,10 @@ export interface RolloutAction {
   readonly purpose?: DisruptionPurpose | undefined;
   /** Whether one machine of the set is changed before all the others. */
   readonly hasCanary?: (set: Resource<typeof MachineSet>) => boolean;
+  /** The change of a member, if it may be part of a wave. */
+  readonly changeOf?: (member: Member) => WaveChange | undefined;
+  /** Without it, the duration is not estimated. */
+  readonly work?: Work;
 }
 
 /** Returns the message of the lock, pause or maintenance window that blocks changes to a member. */
@@ -54,8 +62,9 @@ export function whyHeld(
 export async function predictRollout(
   context: PreviewContext,
   members: readonly Member[],
-  { words, weight, limitOf, hasCanary, purpose }: RolloutAction,
+  action: RolloutAction,
 ): Promise<Effect[]> {
+  const { words, weight, limitOf, purpose, work } = action;
   const { after, nowMs } = context;
   const ordered = members.toSorted((a, b) =>
     Number(isControlPlane(b.metadata)) - Number(isControlPlane(a.metadata))
@@ -73,14 +82,19 @@ export async function predictRollout(
     const machines = own.map(({ metadata }) => metadata.id);
     const disruption = purpose && limitOf && disruptionOf(after, set, purpose, limitOf(set));
     const limit = disruption ? disruption.atOnce : limitOf?.(set);
-    const pace = hasCanary?.(set) && own.length > 1 && limit === Infinity
-      ? ", one first and then the others at once"
-      : limit && paceOf(limit, own);
+    const { pace, turns } = predictWaves(after, set, own, action) ??
+      predictTurns(set, own, limit, action);
+    const duration = work && {
+      ms: turns * assumeTurnMs(after, ref.id, work, isControlPlane(set.metadata)),
+      isInSequence: work === "kubernetes" || work === "upgrade" && isControlPlane(set.metadata) ||
+        Number.isFinite(disruption ? disruption.limit : Infinity),
+    };
     predicted.push({
       ref,
       weight,
       machines,
-      text: `${words(`${counted(own)} of ${name}`)}${pace || ""}.`,
+      text: `${words(`${counted(own)} of ${name}`)}${pace}.`,
+      ...duration && { duration },
       ...disruption ? { disruption } : {},
     });
     const reasons: (string | undefined)[] = [];
@@ -106,6 +120,50 @@ export async function predictRollout(
     if (text) predicted.push({ ref, text });
   }
   return predicted;
+}
+
+/** The end of a rollout's sentence, and how many times machines have to pass the health gate. */
+interface Pace {
+  readonly pace: string;
+  readonly turns: number;
+}
+
+function predictTurns(
+  set: Resource<typeof MachineSet>,
+  own: readonly Member[],
+  limit: number | undefined,
+  { hasCanary, work }: RolloutAction,
+): Pace {
+  if (hasCanary?.(set) && own.length > 1 && limit === Infinity) {
+    return { pace: ", one first and then the others at once", turns: 2 };
+  }
+  // A control plane's API server has a step of its own.
+  const steps = work === "kubernetes" && isControlPlane(set.metadata) ? 2 : 1;
+  const turns = steps * Math.max(1, Math.ceil(own.length / (limit ?? 1)));
+  return { pace: limit ? paceOf(limit, own) : "", turns };
+}
+
+function predictWaves(
+  state: StateView,
+  set: Resource<typeof MachineSet>,
+  own: readonly Member[],
+  { changeOf }: RolloutAction,
+): Pace | undefined {
+  if (!changeOf || !hasWaves(set, peekResource(state, RiskPolicy, RISK_POLICY_ID))) {
+    return undefined;
+  }
+  const workers =
+    state.snapshot(MachineSetNode, selectionOf({ [LABEL_MACHINE_SET]: set.metadata.id })).length;
+  const groups = [...Map.groupBy(own.map(changeOf), (change) => change?.key).values()];
+  if (groups.every(([change]) => change === undefined)) return undefined;
+  let [turns, largest] = [0, 1];
+  for (const { 0: change, length } of groups) {
+    turns += change ? countWaves(length, workers, change.isInert) : length;
+    if (change) largest = Math.max(largest, waveSize(Infinity, workers, change.isInert));
+  }
+  if (turns === own.length) return { pace: paceOf(1, own), turns };
+  const most = largest === Infinity ? "" : ` of up to ${largest}`;
+  return { pace: `, one first and then in growing waves${most}`, turns };
 }
 
 function quorumWarning(state: StateView, set: string): string | undefined {

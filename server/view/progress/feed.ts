@@ -32,6 +32,7 @@ import type { Feed, Subscription } from "../subscription.ts";
 import { listBlockers, machinesOf, type RolloutSources, viewOf } from "./blockers.ts";
 import { assignFaults, findProblems, withRebootGrace } from "./faults.ts";
 import { listOperations } from "./operations.ts";
+import { estimateSecondsLeft } from "./time_left.ts";
 import { statusTree } from "./tree.ts";
 import { progressOf } from "./upgrades.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
@@ -114,6 +115,9 @@ async function describeCluster(
     operations,
     tree: statusTree(facts, reader, blockers),
     upgrade: progressOf(view, cluster),
+    secondsLeft: blockers.length === 0 || blockers.some(({ isFailure }) => isFailure)
+      ? 0
+      : estimateSecondsLeft({ state: sources.state, cluster, view, nowMs }),
     milestones: [
       ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],
       ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],

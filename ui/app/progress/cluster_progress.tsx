@@ -12,6 +12,7 @@ import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Problem } from "../../core/why/why.tsx";
 import { useProgress } from "../cluster/progress_hook.ts";
+import { aboutDuration } from "../../../base/words.ts";
 import { Stepper } from "./stepper.tsx";
 
 const MAX_PROBLEMS = 5;
@@ -30,7 +31,7 @@ export function ClusterProgress({ id, only, controlOf }: ProgressProps) {
   if (progress.status === "failed") {
     return <Load of={progress} what="the progress">{() => null}</Load>;
   }
-  const { operations = [], otherFaults: others = [] } = progress.value ?? {};
+  const { operations = [], otherFaults: others = [], secondsLeft = 0 } = progress.value ?? {};
   const upgrade = operations.find(({ kind }) => kind === "talos" || kind === "kubernetes");
   const link = (label: string, to: string) => only ? [] : [{ label, run: () => navigate(to) }];
   const manage = link("Manage upgrade", path`/clusters/${id}/upgrade`);
@@ -45,6 +46,7 @@ export function ClusterProgress({ id, only, controlOf }: ProgressProps) {
           actions={operation === upgrade ? manage : operation.kind === "manifests" ? review : []}
         />
       ))}
+      {secondsLeft > 0 && <p className="muted">Rollout: {aboutDuration(secondsLeft)} left</p>}
       {others.length > 0 && !only && (
         <Card title="Why the cluster is not ready">
           <ul className="list">
