@@ -7,7 +7,7 @@ import type { MachineSlot, OutcomeBaseline } from "../../proto/gen/batuta/rollou
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { type Finding, servesApi } from "../health/checks.ts";
-import { selectWave, type WaveChange } from "./waves.ts";
+import { selectWave, type WaveMember } from "./waves.ts";
 
 /** How many of the last changed machines are checked even though their status is ready. */
 export const RECENT = 5;
@@ -16,8 +16,7 @@ export const RECENT = 5;
 export type SlotPurpose = "" | "upgrade" | "repair";
 
 /** The state of one machine of the set. */
-export interface SlotMember {
-  readonly id: string;
+export interface SlotMember extends WaveMember {
   /**
    * Set if the machine requests a slot: `well` if Talos reports it as ready, otherwise `unwell`.
    * Absent if it requests none, for example while it is unreachable or locked.
@@ -31,25 +30,14 @@ export interface SlotMember {
   readonly returned: bigint | undefined;
   /** The machine did not come back after a change, and the rollout continues without it. */
   readonly isSkipped: boolean;
-  readonly isConnected: boolean;
   /** By `health/condition.ts`. */
   readonly isBroken?: boolean;
-  /** It is being removed from the cluster. */
-  readonly isLeaving: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
-  /** In a set with a canary or waves: the version of its desired configuration. */
-  readonly configVersion?: string;
-  /** In a set with a canary or waves: it runs that version, and is not locked. */
-  readonly isUpToDate?: boolean;
   /** In a set with a canary: the newest version that the machine may have received. */
   readonly sentVersion?: number;
-  /** In a set with waves: the change that it waits for, if that may be part of a wave. Expensive. */
-  readonly findChange?: () => WaveChange | undefined;
-  /** The fields that its slot gets, once a wave or a canary has admitted it. */
-  readonly marks?: Partial<Pick<MachineSlot, "isCanary" | "configVersion" | "wave">>;
 }
 
 /** A machine that fails a health check that it passed before its change. */

@@ -12,8 +12,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { SlotWaveSchema } from "../../proto/gen/batuta/rollout_pb.ts";
-import type { SlotFacts, SlotMember } from "./slot_queue.ts";
+import { type MachineSlot, SlotWaveSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 
 /** A pending change that is not expected to reboot or drain its machine. */
 export interface WaveChange {
@@ -21,6 +20,32 @@ export interface WaveChange {
   readonly key: string;
   /** It restarts nothing, and needs no probe. */
   readonly isInert: boolean;
+}
+
+/** The state of one machine of a set, as far as waves depend on it. */
+export interface WaveMember {
+  readonly id: string;
+  readonly isConnected: boolean;
+  /** It is being removed from the cluster. */
+  readonly isLeaving: boolean;
+  /** In a set with a canary or waves: the version of its desired configuration. */
+  readonly configVersion?: string;
+  /** In a set with a canary or waves: it runs that version, and is not locked. */
+  readonly isUpToDate?: boolean;
+  /** In a set with waves: the change that it waits for, if that may be part of a wave. Expensive. */
+  readonly findChange?: () => WaveChange | undefined;
+  /** The fields that its slot gets, once a wave or a canary has admitted it. */
+  readonly marks?: Partial<Pick<MachineSlot, "isCanary" | "configVersion" | "wave">>;
+}
+
+interface WaveFacts {
+  readonly members: readonly WaveMember[];
+  readonly current: {
+    readonly slots: readonly MachineSlot[];
+    readonly changed?: readonly MachineSlot[];
+    readonly lastNumber: bigint;
+  };
+  readonly regressions?: readonly { readonly machine: string }[];
 }
 
 /** The share of a set's workers that get a change at once, unless it is inert. */
@@ -46,11 +71,11 @@ export function countWaves(pending: number, workers: number, isInert: boolean, p
  * @param queue The machines that may get a slot, in order. The first one selects the change.
  * @param busy The machines that count against the limit.
  */
-export function selectWave(
-  queue: readonly SlotMember[],
+export function selectWave<M extends WaveMember>(
+  queue: readonly M[],
   busy: readonly string[],
-  facts: SlotFacts,
-): SlotMember[] {
+  facts: WaveFacts,
+): M[] {
   const { slots, changed = [], lastNumber } = facts.current;
   const change = queue[0]?.findChange?.();
   if (change === undefined) return [];
@@ -75,11 +100,11 @@ export function selectWave(
     }).toArray();
 }
 
-function countWorkers({ members }: SlotFacts): number {
+function countWorkers({ members }: WaveFacts): number {
   return members.filter(({ isLeaving }) => !isLeaving).length;
 }
 
-function countPassed({ key }: WaveChange, { members, current, regressions }: SlotFacts): number {
+function countPassed({ key }: WaveChange, { members, current, regressions }: WaveFacts): number {
   const byId = new Map(members.map((member) => [member.id, member]));
   const regressed = new Set(regressions?.map(({ machine }) => machine));
   return (current.changed ?? []).filter(({ machine, wave, wasWell }) => {

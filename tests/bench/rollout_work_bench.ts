@@ -8,7 +8,7 @@
  * @module
  */
 
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -35,7 +35,7 @@ const ROLLOUT_MS = 10 * 60_000;
 
 const IS_UPGRADED = goal(
   MachineUpgrade,
-  (spec) => spec.standing === Standing.CURRENT && spec.installed?.version === NEXT.talosVersion,
+  (spec) => spec.standing === UpgradeState.CURRENT && spec.installed?.version === NEXT.talosVersion,
 );
 
 const OPERATIONS = [

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { ok } from "node:assert/strict";
 import { countReconciles, OPERATIONS, totalOf } from "./safety/reconciles.ts";

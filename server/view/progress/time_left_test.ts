@@ -6,7 +6,7 @@ import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { type Content, putResource } from "../../../cosi/typed.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -58,7 +58,7 @@ Deno.test("the time left of a label follows from the turns or the waves that rem
 Deno.test("the time left of an upgrade follows the measured turns, and ends with a stop", async () => {
   await using site = await start();
   const { put, minutes } = site;
-  await put(MachineUpgrade, IDS.slice(0, 10), { standing: Standing.DUE });
+  await put(MachineUpgrade, IDS.slice(0, 10), { standing: UpgradeState.DUE });
   strictEqual(minutes(), 32);
   // The third turn includes a pause.
   const changed = [0, 60, 120, 9_000].map((seconds, number) => (
