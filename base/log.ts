@@ -59,7 +59,7 @@ const RANKS: Readonly<Record<LogLevel, number>> = {
 };
 
 /** Writes a line to standard error. If that is a file on a full disk, the line is dropped. */
-export function writeToStderr(line: string): void {
+function writeToStderr(line: string): void {
   try {
     Deno.stderr.writeSync(encoder.encode(line));
   } catch { /* No place is left to report it. */ }

@@ -68,8 +68,13 @@ async function serve(
     });
     // Without authentication and a terminal, print only the log, because programs parse the output.
     const isForPeople = config.auth.enabled || Deno.stdout.isTerminal();
-    if (config.ui.enabled && isForPeople) console.log(describeUi(server));
-    if (config.auth.enabled) console.log(describeLogin(server));
+    try {
+      if (config.ui.enabled && isForPeople) console.log(describeUi(server));
+      if (config.auth.enabled) console.log(describeLogin(server));
+    } catch (error) {
+      // Standard output may be a file on a full disk.
+      log.warn("cannot print to standard output", { error });
+    }
     await Promise.race([stopping.promise, server.failed]);
     log.info("server stopping");
     scope.postMessage({ kind: "stopping" });

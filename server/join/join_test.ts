@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
 import type { MachineId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
@@ -53,8 +53,8 @@ interface Fixture extends AsyncDisposable {
   readonly audited: unknown[];
 }
 
-async function startFixture(): Promise<Fixture> {
-  const state = await openState({ store: openMemoryStore() });
+async function startFixture(store = openMemoryStore()): Promise<Fixture> {
+  const state = await openState({ store });
   await putResource(state, JoinToken, { id: "join", spec: {} });
   const counted: string[] = [];
   const visits = new Map<
@@ -356,4 +356,23 @@ Deno.test("a readmission expires", async () => {
   const spec = { validFor: { seconds: -1n, nanos: 0 } };
   await createResource(fixture.state, MachineReadmission, ID, { spec });
   await rejects(join(fixture, "boot-2"), (error) => codeOf(error) === "permissionDenied");
+});
+
+Deno.test("while the store refuses writes, only a node token admits a new key", async () => {
+  let isFull = false;
+  const commit = () =>
+    isFull ? Promise.reject(new CodedError("resourceExhausted", "full")) : Promise.resolve();
+  await using fixture = await startFixture({ ...openMemoryStore(), immediate: false, commit });
+  await join(fixture, "boot-1");
+  await putResource(fixture.state, NodeUniqueToken, { id: ID, spec: { token: TOKEN } });
+  await putResource(fixture.state, LinkStatus, { id: ID, spec: { nodePublicKey: "boot-2" } });
+  await putResource(fixture.state, MachineReadmission, { id: ID, spec: {} });
+  [isFull, fixture.silentMs, fixture.isAlive] = [true, 600_000, false];
+  const ask = (key: string, more: Partial<JoinRequest>) =>
+    fixture.port.join({ ...requestOf(key), ...more }, new AbortController());
+  await rejects(ask("readmitted", {}), /admits only machines with a node token/);
+  await ask("boot-2", { nodeToken: new Secret(TOKEN) });
+  await rejects(ask("new", { machineId: ID.replace(/1$/, "2") as MachineId }), /admits only/);
+  const links = fixture.state.snapshot(Link).map((raw) => decoded(Link, raw).spec.nodePublicKey);
+  deepStrictEqual(links, ["boot-2"]);
 });

@@ -32,6 +32,7 @@ import {
 } from "../support/emulated_cluster.ts";
 import { listResources, within } from "../support/server_process.ts";
 import { startSite } from "./refused_writes_site.ts";
+import { ViewService } from "../../proto/gen/batuta/view_pb.ts";
 
 const CHANGING_CALLS =
   /^(?:ApplyConfiguration|Bootstrap|Etcd(?:Leave|Remove)|Re(?:boot|set)|Upgrade)/;
@@ -42,6 +43,7 @@ await using cleanup = new AsyncDisposableStack();
 const receiver = cleanup.use(startReceiver());
 const site = await startSite(cleanup, kind);
 const { server, server: { state, channel } } = site;
+const sizeOfLogs = await site.addMachineLogs();
 const management = createClient(ManagementService, channel);
 const world = createWorld(Date.now);
 const boot = () => cleanup.use(startTestMachine(server, world, { pace: paceAt(200) }));
@@ -55,6 +57,11 @@ async function hasWait(code: string): Promise<boolean> {
   return (await listResources(state, ControllerWait)).some(({ spec }) => spec.code === code);
 }
 
+async function isDiagnosed(code: string): Promise<boolean> {
+  const { findings } = await createClient(ViewService, channel).diagnose({});
+  return findings.some((finding) => finding.code === code);
+}
+
 async function get(path: string): Promise<string> {
   const reply = await fetch(`http://127.0.0.1:${server.apiPort}${path}`);
   return `${reply.status} ${await reply.text()}`;
@@ -64,6 +71,10 @@ function changingCalls(): unknown {
   return [plane, worker].map(({ calls }) =>
     [...calls].filter(([name]) => CHANGING_CALLS.test(name))
   );
+}
+
+function countRecoveries(): number {
+  return server.logLines.filter((line) => line.includes("accepts writes again")).length;
 }
 
 function isUnlocked(machine: EmulatedMachine): boolean {
@@ -78,18 +89,11 @@ async function inOutage(meanwhile: () => Promise<void>): Promise<void> {
   await site.fillStore();
   match(await site.write(150_000) ?? "", /no space is left|space quota/);
   match(await get("/readyz"), /^200 ok/);
-  await until("the problem is shown", () => hasWait("StateNotWritable"));
+  await until("the problem is shown", () => isDiagnosed("StateNotWritable"));
   await until(
     "the notification is sent",
     () =>
       receiver.accepted.slice(notified).some(({ body }) => body.includes("cannot write its state")),
-  );
-  await until(
-    "calls in progress have ended",
-    async () =>
-      !(await listResources(state, ControllerWait)).some(({ spec }) =>
-        spec.state === "acting" && spec.controller.startsWith("config.")
-      ),
   );
   await meanwhile();
   await until("the problem has ended", async () => !await hasWait("StateNotWritable"));
@@ -117,6 +121,10 @@ async function run(): Promise<void> {
   });
   site.fillDisk(7 << 20);
   await until("the warning", () => receiver.accepted.some(({ body }) => /almost full/.test(body)));
+  ok(await isDiagnosed("DiskSpaceLow"));
+  ok(sizeOfLogs() > 4e6);
+  site.fillDisk(3 << 20);
+  await until("old logs are deleted", () => sizeOfLogs() < 3e6);
   for (const { uuid } of [plane, worker]) await untilInventoried(state, uuid);
   site.freeDisk();
 
@@ -144,7 +152,7 @@ async function run(): Promise<void> {
   await state.teardown(refOf(MachineSetNode, worker.uuid));
   let newMachine: EmulatedMachine | undefined;
   await inOutage(async () => {
-    const [calls, logged] = [changingCalls(), server.logLines.length];
+    const logged = server.logLines.length;
     if (kind === "sqlite") {
       await server.end(random() < 0.5 ? "SIGKILL" : "SIGTERM");
       await server.start();
@@ -153,7 +161,14 @@ async function run(): Promise<void> {
       await until("the server answers", async () => !!await findResource(state, Link, plane.uuid));
       await site.fillStore();
     }
-    const before = kind === "sqlite" ? changingCalls() : calls;
+    await until("calls in progress have ended", async () => {
+      const waits = (await listResources(state, ControllerWait)).map(({ spec }) => spec);
+      return waits.some(({ code }) => code === "StateNotWritable") &&
+        !waits.some(({ state, controller }) =>
+          state === "acting" && /^(?:config|upgrade)/.test(controller)
+        );
+    });
+    const [calls, recoveries] = [changingCalls(), countRecoveries()];
     const { uuid } = newMachine = boot();
     await plane.powerOff();
     plane.powerOn();
@@ -164,13 +179,17 @@ async function run(): Promise<void> {
       return (await reply.json()).items.length > 0;
     });
     const port = Number((await findResource(state, LoadBalancerConfig, CLUSTER))?.spec.bindPort);
-    (await plane.dial({ host: SERVER_ADDRESS, port }, AbortSignal.timeout(30_000))).close();
+    await until("the load balancer accepts", async () => {
+      (await plane.dial({ host: SERVER_ADDRESS, port }, AbortSignal.timeout(30_000))).close();
+      return true;
+    });
     await until(
       "a new machine is refused",
       async () => /"readOnly"} [1-9]/.test(await get("/metrics")),
     );
     strictEqual(await findResource(state, Link, uuid), undefined);
-    deepStrictEqual(changingCalls(), before);
+    // A small write may still fit into the last pages, and a call may follow it.
+    if (countRecoveries() === recoveries) deepStrictEqual(changingCalls(), calls);
     ok(server.logLines.length - logged < 100, "the log is not flooded");
     if (kind === "etcd") await restartWithoutLease();
     site.free();
@@ -203,7 +222,11 @@ try {
   await run();
 } catch (error) {
   const waits = await listResources(state, ControllerWait).catch(() => []);
-  console.error(waits.map(({ spec }) => `${spec.controller}: ${spec.reason}`).join("\n"));
+  console.error(
+    waits.filter(({ spec }) => spec.state !== "declined").map(({ spec }) =>
+      `${spec.controller}: ${spec.reason}`
+    ).join("\n"),
+  );
   console.error(server.logLines.slice(-40).join("\n"));
   throw error;
 }

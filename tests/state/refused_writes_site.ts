@@ -10,6 +10,8 @@ import { createResource } from "../../cosi/typed.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { startServerProcess } from "../support/server_process.ts";
+import { systemClock } from "../../base/clock.ts";
+import { openMachineStore } from "../../link/logs/machine_store.ts";
 
 function run(program: string, ...args: string[]): string {
   const { success, stdout, stderr } = new Deno.Command(program, { args }).outputSync();
@@ -83,6 +85,17 @@ export async function startSite(cleanup: AsyncDisposableStack, kind: string) {
           }
         }
       }
+    },
+    /** Stores 4 MB of logs while the server is stopped. Returns a function that measures the file. */
+    async addMachineLogs(): Promise<() => number> {
+      await server.end("SIGTERM");
+      const path = `${disk}/machines.sqlite`;
+      const limits = { retentionMs: Infinity, bytesPerMachine: Infinity, bytesInTotal: Infinity };
+      const store = openMachineStore({ path, ...limits, clock: systemClock, onRemoved() {} });
+      await store.putLogLines("old", Array(400).fill("line".padEnd(10_000)));
+      store.close();
+      await server.start();
+      return () => Deno.statSync(path).size;
     },
     remount: (mode: "ro" | "rw") => run("mount", "-o", `remount,${mode}`, disk),
     freeDisk,
