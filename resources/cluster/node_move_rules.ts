@@ -41,7 +41,7 @@ function isChanging(id: string, set: string, context: RuleContext): boolean {
     !context.find(MachineUpgrade, id)?.spec.failure;
 }
 
-function findObstacle(
+function findBlocker(
   { id, phase, labels, annotations }: Metadata,
   context: RuleContext,
 ): string | undefined {
@@ -70,6 +70,6 @@ export const checkMove: Rule<typeof MachineSetNodeSpecSchema> = (
   context,
 ) => {
   if (stored === undefined || !isMove(stored.metadata, metadata)) return;
-  const obstacle = findObstacle(stored.metadata, context);
-  if (obstacle !== undefined) refuse("the machine", `cannot move to another set: ${obstacle}`);
+  const blocker = findBlocker(stored.metadata, context);
+  if (blocker !== undefined) refuse("the machine", `cannot move to another set: ${blocker}`);
 };

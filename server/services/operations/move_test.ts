@@ -75,7 +75,7 @@ Deno.test("a worker moves only to a worker set of its cluster that has no class"
   match(await site.apply(node("b-workers")), /same cluster/);
 });
 
-const OBSTACLES: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
+const BLOCKERS: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
   "it is locked": (site) => site.apply(node("a-old", { [ANNOTATION_MACHINE_LOCKED]: "" })),
   'cluster "a" is locked': (site) =>
     site.apply(put(Cluster, "a", { spec: SPEC, annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } })),
@@ -91,7 +91,7 @@ const OBSTACLES: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
   "a rollout is changing it": holdSlot,
 };
 
-for (const [text, arrange] of Object.entries(OBSTACLES)) {
+for (const [text, arrange] of Object.entries(BLOCKERS)) {
   Deno.test(`a worker does not move while ${text}`, async () => {
     await using site = await start();
     await arrange(site);
