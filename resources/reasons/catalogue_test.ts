@@ -82,7 +82,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer AddressNotUnique ExtensionConfigRemoved VolumeRemoved
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
-    TaintNotInEffect PodRestartStalled
+    TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
