@@ -25,7 +25,8 @@ import {
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { confirm, type ConfirmOptions } from "../confirm.ts";
+import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
+import { confirmDisruption } from "../plan/ask.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isServerAway, withTimeout } from "../live_view.ts";
 import { printRows } from "../output/rows.ts";
@@ -141,8 +142,15 @@ export async function runStatus(
 export async function runControl(
   verb: "pause" | "resume" | "abort",
   name: string,
-  options: ConnectOptions,
+  options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
+  if (verb === "resume" && willAsk(options)) {
+    const question = `Resume staged upgrade ${name}, which may reboot machines?`;
+    await withState(
+      options,
+      (_state, channel) => confirmDisruption(channel, { question }, options),
+    );
+  }
   const info = await withFleet(options, (client) => client[verb]({ name }));
   const { spec = NO_SPEC } = info;
   const cause = spec.phase === Phase.FAILED ? `: ${spec.message}` : "";
