@@ -72,17 +72,27 @@ jobs:
     with:
       release: true
 
+  audit:
+    uses: ./.github/workflows/audit.yaml
+
   publish:
-    needs: [build, ci, arm64, client]
+    needs: [build, ci, arm64, client, audit]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
       contents: write
+      # To sign the provenance with the workflow's identity, and to store it.
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/download-artifact@v4
         with:
           name: release
       - run: cd release && sha256sum --check SHA256SUMS
+      - name: Attest the provenance of every file
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-path: release/*
       - name: Create a draft release
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file notes.md release/*
         env:

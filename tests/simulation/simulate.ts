@@ -6,11 +6,13 @@
  * Usage: `simulate.ts [NAME] [--runs N] [--minutes N] [--seed S] [--steps N]`. `--seed` or
  * `BATUTA_SEED` alone replays one run and prints its trace. Otherwise consecutive seeds run, from
  * `--seed` on, until one fails or `--runs` (100) or `--minutes` is reached. With `--keep-going`, a
- * failure does not end the series.
+ * failure does not end the series. `--seed random` starts at a fresh seed, and `--list` prints the
+ * names of the simulations.
  *
  * @module
  */
 
+import { randomInt } from "node:crypto";
 import { cpuUsage } from "node:process";
 import { parseArgs } from "node:util";
 import { SEED, seeds } from "../../base/testing_seed.ts";
@@ -66,12 +68,17 @@ async function main(): Promise<number> {
     allowPositionals: true,
     options: {
       "keep-going": { type: "boolean" },
+      list: { type: "boolean" },
       minutes: { type: "string" },
       runs: { type: "string" },
       seed: { type: "string" },
       steps: { type: "string" },
     },
   });
+  if (values.list) {
+    for (const name of SIMULATIONS.keys()) print(name);
+    return 0;
+  }
   const [name = "engine"] = positionals;
   const run = SIMULATIONS.get(name);
   if (run === undefined) {
@@ -79,7 +86,11 @@ async function main(): Promise<number> {
     return 1;
   }
   const steps = values.steps === undefined ? undefined : Number(values.steps);
-  const first = Number(values.seed ?? SEED);
+  const first = values.seed === "random" ? randomInt(2 ** 30) : Number(values.seed ?? SEED);
+  if (!Number.isSafeInteger(first)) {
+    print(`--seed must be a whole number or "random", got "${values.seed}"`);
+    return 1;
+  }
   const isSeries = values.runs !== undefined || values.minutes !== undefined;
   if (!isSeries && (values.seed !== undefined || Deno.env.has("BATUTA_SEED"))) {
     const { problems, trace } = await run(first, steps);
@@ -92,7 +103,10 @@ async function main(): Promise<number> {
   const totals = new Map<string, number>();
   let [runs, failures] = [0, 0];
   for (; runs < count && performance.now() < deadlineMs; runs++) {
-    const { problems, counts = [] } = await run(first + runs, steps);
+    // A run that throws has a seed to report, too.
+    const { problems, counts = [] } = await run(first + runs, steps).catch(
+      (error): SimulationResult => ({ seed: first + runs, problems: [String(error)], trace: [] }),
+    );
     for (const [event, times] of counts) totals.set(event, (totals.get(event) ?? 0) + times);
     if (problems.length === 0) continue;
     const length = steps === undefined ? "" : ` --steps ${steps}`;
