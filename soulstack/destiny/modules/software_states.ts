@@ -207,7 +207,7 @@ export const SOFTWARE_STATES = {
   },
   "core.exec.run": {
     description:
-      "Runs a program without a shell. Reports a change unless it is `read_only`, or `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task only through `failed_when`.",
+      "Runs a program without a shell. Reports a change unless it is `read_only`, or `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task only with `fail_on_exit_code` in the manifest, or through `failed_when`.",
     params: {
       cmd: required("scalar", "Name or path of the program.", COMMAND),
       args: optional("strings", "Its arguments.", { form: TEXT }),
