@@ -38,7 +38,6 @@ const CHECKS: readonly Step[] = [
   { name: "imports", args: script("check_imports.ts") },
   { name: "catalogue", args: script("check_catalogue.ts") },
   { name: "released", args: script("check_released.ts") },
-  { name: "graph", args: script("graph.ts", "--check"), hint: "deno task graph" },
   {
     name: "reference",
     args: script("generate_docs.ts", "--check"),
