@@ -22,6 +22,7 @@ import type { RealKubernetes } from "./kubernetes/real/programs.ts";
 import type { Site } from "./node/site.ts";
 import { createSignal, type Signal } from "./signal.ts";
 import { EtcdContent } from "./etcd/content.ts";
+import { hasPodNetwork } from "./kubernetes/cni.ts";
 
 /** The Kubernetes CAs of an API server, PEM. */
 export interface ApiServerTrust {
@@ -127,7 +128,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
         etcd,
         content,
         nodes,
-        pods: new PodTable(nodes, nowMs),
+        pods: new PodTable(nodes, nowMs, () => hasPodNetwork(made)),
         objects,
         real,
         apiServers: new Map(),

@@ -14,9 +14,6 @@ import { bootstrapObjects } from "../node/manifests.ts";
 import type { ClusterWorld } from "../world.ts";
 import { flagError, type Program } from "./flags.ts";
 
-/** The names of DaemonSets and manifests that install a pod network. */
-export const CNI = /antrea|calico|canal|cilium|cni|flannel|kube-router/;
-
 /** The settings of a component in the active configuration. */
 export function componentOf({ config }: Boot, component: Component) {
   return settingsOf(config?.documents ?? [], component);

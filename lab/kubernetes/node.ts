@@ -15,7 +15,8 @@ import { publishStatus } from "../boot/status.ts";
 import { REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import type { ApiServerTrust, ClusterWorld } from "../world.ts";
 import { wantedMetadataOf } from "./node_specs.ts";
-import { CNI, versionOf } from "./components.ts";
+import { hasPodNetwork } from "./cni.ts";
+import { versionOf } from "./components.ts";
 import { pressureOf } from "./node_faults.ts";
 import type { NodeRecord, NodeSpec } from "./node_table.ts";
 import type { KubeletSpec } from "./runtime.ts";
@@ -95,12 +96,6 @@ async function postStatus(
       signal,
     );
   }
-}
-
-/** No Node is Ready until Talos or the user has installed a pod network. */
-function hasPodNetwork({ hasTalosCni, objects, real }: ClusterWorld): boolean {
-  return hasTalosCni || real !== undefined ||
-    objects.all.keys().some((key) => key.startsWith("DaemonSet/") && CNI.test(key));
 }
 
 function nodeOf(boot: Boot, { nodeName, image }: KubeletSpec): NodeSpec {

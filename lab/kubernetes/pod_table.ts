@@ -70,6 +70,7 @@ export type EvictionResult =
   };
 
 const STATIC = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+/** The pods of Flannel stand for those of any CNI. */
 const DAEMONS = ["kube-flannel", "kube-proxy"];
 const DNS: Deployment = {
   namespace: "kube-system",
@@ -95,9 +96,11 @@ export class PodTable {
   readonly #recreated = new Map<string, Pick<PodRecord, "uid" | "createdMs">>();
   readonly #crashing = new Set<string>();
   readonly #nowMs: () => number;
+  readonly #hasCni: () => boolean;
   #next = 1;
 
-  constructor(nodes: NodeTable, nowMs: () => number) {
+  constructor(nodes: NodeTable, nowMs: () => number, hasCni = () => true) {
+    this.#hasCni = hasCni;
     this.#nodes = nodes;
     this.#nowMs = nowMs;
     nodes.subscribe(() => this.#schedule());
@@ -118,9 +121,10 @@ export class PodTable {
 
   /** All pods. */
   list(): PodRecord[] {
+    const daemons = this.#hasCni() ? DAEMONS : ["kube-proxy"];
     const onNodes = this.#nodes.list().flatMap((node) => [
       ...(node.spec.isControlPlane ? STATIC : []).map((name) => podOf(name, node, "Node")),
-      ...DAEMONS.map((name) => podOf(name, node, "DaemonSet")),
+      ...daemons.map((name) => podOf(name, node, "DaemonSet")),
     ]).map((pod) => ({
       ...pod,
       ...this.#recreated.get(pod.name),
