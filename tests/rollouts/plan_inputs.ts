@@ -42,11 +42,9 @@ const OF_CLUSTER = { [label.LABEL_CLUSTER]: CLUSTER };
 const WORKERS = { ...OF_CLUSTER, [label.LABEL_WORKER_ROLE]: "" };
 
 async function drawNode({ site, chance }: Draw, role?: string): Promise<string> {
-  const nodes = (await listResources(site.state, MachineSetNode))
+  const ids = (await listResources(site.state, MachineSetNode))
     .filter(({ metadata }) => role === undefined || role in metadata.labels)
     .map(({ metadata }) => metadata.id);
-  // The UUIDs differ in each run, and the order of the machines does not.
-  const ids = site.machines.map(({ uuid }) => uuid).filter((id) => nodes.includes(id));
   return ids[chance.below(ids.length)] ?? "";
 }
 

@@ -8,6 +8,7 @@ import { progressFrames } from "../../cli/ctl/answers.ts";
 import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
 import { redactedText } from "../../controllers/config/apply/config_text.ts";
 import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
@@ -93,8 +94,13 @@ async function planAndApply({ server: { channel } }: Site, drawn: Drawn): Promis
 }
 
 async function startCluster(cleanup: AsyncDisposableStack): Promise<Site> {
-  const site = await startUpgradeSite(cleanup, 4);
-  const { state, machines } = site;
+  const empty = await startUpgradeSite(cleanup, 0);
+  // With an endpoint of its own, a worker finds the control plane by its address.
+  const machines = [1, 2, 3, 4].map((at) =>
+    empty.startMachine({ hardware: hardwareOf("plan", at) })
+  );
+  const site = { ...empty, machines };
+  const { state } = site;
   await bringUp({ ...site, machines: machines.slice(0, -1) }, 1);
   await untilInventoried(state, machines.at(-1)?.uuid ?? "");
   const maintenance = await findResource(state, ClusterMaintenance, CLUSTER);
