@@ -19,7 +19,7 @@ import {
   ApplyChangesReplySchema,
   type ChangePlan,
 } from "../../proto/gen/batuta/change_set_pb.ts";
-import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
+import { ActionSchema, type Change, type PreviewReply } from "../../proto/gen/batuta/preview_pb.ts";
 import { describeRisk, unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { type DryRun, hasSameContent } from "../api/dry_run.ts";
 import { createFilteredView } from "../view/filtered_view.ts";
@@ -61,6 +61,8 @@ export interface ApplyOptions {
  */
 export interface ChangeSets {
   plan(changes: readonly Change[], requester: Requester): Promise<ChangePlan>;
+  /** The plan in the form of `PreviewService`, with a shorter time limit and without resource diffs. */
+  preview(changes: readonly Change[], requester: Requester): Promise<PreviewReply>;
   /** See `OwnersReply`. */
   owners(changes: readonly Change[], requester: Requester): string[];
   /** Plans a write that the caller has authorized itself, of a type that clients cannot read. */
@@ -75,8 +77,8 @@ export interface ChangeSets {
 /** Further plans of one identity wait, because each plan holds an overlay in memory. */
 const PLANS_PER_IDENTITY = 4;
 
-/** Longer than for a preview in the browser, because a plan decides whether the set is written. */
-const GENERATING_MS = 15_000;
+/** No further configuration is generated after this time; each takes some 20 ms. */
+const [GENERATING_MS, PREVIEW_GENERATING_MS] = [15_000, 3_000];
 
 /** Creates the planner and writer. A server has one instance, which detects overlapping sets. */
 export function createChangeSets(options: ChangeSetOptions): ChangeSets {
@@ -91,9 +93,9 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
       ? trySecret(authorizer, caller, dryRun.overlay, change)
       : tryRepeatable(dryRun, change);
   const fetchExtensions = (talos: string) => options.policy.settle?.(TalosExtensions.type, talos);
-  const predict = ({ context }: Trial) =>
+  const predict = ({ context }: Trial, generatingMs = GENERATING_MS) =>
     forecast(
-      { ...context, kubernetes: options.kubernetes, fetchExtensions, generatingMs: GENERATING_MS },
+      { ...context, kubernetes: options.kubernetes, fetchExtensions, generatingMs },
       configs,
       talos,
       () => checkJoiningMachines(context, configs),
@@ -106,6 +108,15 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
       }),
+    async preview(changes, requester) {
+      const trial = await tryChanges(options, changes, requester);
+      const reply = replyOf(trial, await predict(trial, PREVIEW_GENERATING_MS));
+      const warnings = findOwnerWarnings(options.state, trial.context.filteredView, trial.steps);
+      reply.actions.push(
+        ...warnings.map(({ ref, text }) => create(ActionSchema, { ref, text, isWarning: true })),
+      );
+      return reply;
+    },
     owners(changes, { caller }) {
       const view = createFilteredView(authorizer, options.state, caller);
       const decoded = changes.slice(0, MAX_CHANGES).map(decodeChange);

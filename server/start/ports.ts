@@ -187,9 +187,10 @@ export async function serveApi(
       createWorkloadService({ state, authorizer, planes }),
       ...viewServices(
         context,
-        { ...checks, ...reading, logs, runtime, talos: machines },
+        { ...checks, ...reading, logs, runtime },
         sessions,
         planes,
+        changeSets.preview,
       ),
       createMoveService({ ...checks, config, talos: machines }),
       createChangeSetService(changeSets, createRunner({ ...common, changeSets, book, preCheck })),

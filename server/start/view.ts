@@ -6,7 +6,7 @@ import { systemClock } from "../../base/clock.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
 import { readableChanges } from "../changes/history/readable.ts";
-import { createPreviewService } from "../view/preview/service.ts";
+import { createPreviewService, type Previewer } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
 import { configSources } from "./change_sets.ts";
@@ -31,9 +31,10 @@ export function viewServices(
       | "signal"
       | "usage"
     >
-    & Pick<MachineChannel, "logs" | "talos">,
+    & Pick<MachineChannel, "logs">,
   sessions: MachineChannel["sessions"],
-  { watches, api: kubernetes }: KubernetesAccess,
+  { watches }: KubernetesAccess,
+  preview: Previewer,
 ): Service[] {
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const { config, configPath } = context;
@@ -47,6 +48,6 @@ export function viewServices(
       announcements: context.announcements,
       readableChanges,
     }),
-    createPreviewService({ ...options, kubernetes, types: CATALOGUE, ...configSources(context) }),
+    createPreviewService({ ...options, types: CATALOGUE, ...configSources(context) }, preview),
   ];
 }

@@ -55,7 +55,7 @@ export interface PreviewContext {
   readonly made: readonly AcceptedChange[];
   readonly filteredView: Pick<FilteredView, "has" | "look">;
   readonly nowMs: number;
-  /** The time for generating configurations, if it differs from that of an interactive preview. */
+  /** The time limit for generating configurations. */
   readonly generatingMs?: number;
   /** Finds the storage operators of a cluster. */
   readonly kubernetes?: Pick<KubernetesApi, "list"> | undefined;

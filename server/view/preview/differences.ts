@@ -64,8 +64,6 @@ interface Shared {
   readonly config: Resource<typeof ClusterMachineConfig> | undefined;
 }
 
-/** No further configuration is generated after this time; each takes some 20 ms. */
-const GENERATING_MS = 3_000;
 const HAS_CORRECTIONS = "the diff includes corrections by this version of the server, which " +
   "running machines get only with a change of yours";
 const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
@@ -77,7 +75,7 @@ export async function findDifferences(
 ): Promise<{ differences: Difference[]; unseen: Member[]; risks: PredictedRisk[] }> {
   const groups = new Map<string, Difference>();
   const unseen: Member[] = [];
-  let leftMs = context.generatingMs ?? GENERATING_MS;
+  let leftMs = context.generatingMs ?? Infinity;
   for (const [cluster, change] of clustersOf(context, ...configs.sourceTypes)) {
     await configs.pinSources(context.after, cluster);
     const byInputs = new Map<string, Shared>();

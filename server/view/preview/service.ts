@@ -7,11 +7,14 @@
  * @module
  */
 
-import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
-import { ActionSchema, PreviewService } from "../../../proto/gen/batuta/preview_pb.ts";
+import {
+  type Change,
+  type PreviewReply,
+  PreviewService,
+} from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
@@ -19,11 +22,8 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { DryRunOptions } from "../../api/dry_run.ts";
 import { readRef } from "../filtered_view.ts";
 import { type ConfigSources, createConfigs } from "./configs.ts";
-import { forecast } from "./forecast.ts";
 import { traceConfig } from "./machine_config.ts";
-import { findOwnerWarnings } from "./owners.ts";
-import { replyOf } from "./reply.ts";
-import { requesterOf, tryChanges } from "./trial.ts";
+import { type Requester, requesterOf, tryChanges } from "./trial.ts";
 import type { PreviewContext } from "./context.ts";
 import { MAX_CHANGES } from "../../../controllers/changes/port.ts";
 
@@ -35,9 +35,15 @@ export interface PreviewOptions extends DryRunOptions, ConfigSources {
 /** The limit of concurrent previews per identity, because each holds an overlay in memory. */
 const MAX_AT_ONCE = 8;
 
+/** The planner of change sets. */
+export type Previewer = (changes: readonly Change[], requester: Requester) => Promise<PreviewReply>;
+
 /** Creates the gRPC preview service. */
-export function createPreviewService(options: PreviewOptions): Service {
-  const { authorizer, state, talos, kubernetes } = options;
+export function createPreviewService(
+  options: DryRunOptions & ConfigSources,
+  preview: Previewer,
+): Service {
+  const { authorizer, state } = options;
   const configs = createConfigs(options);
   const running = new Set<CallContext>();
   const bounded = async <T>(call: CallContext, work: () => Promise<T>): Promise<T> => {
@@ -55,20 +61,7 @@ export function createPreviewService(options: PreviewOptions): Service {
     return await work().finally(() => running.delete(call));
   };
   return implementService(PreviewService, {
-    preview: ({ changes }, call) =>
-      bounded(call, async () => {
-        const trial = await tryChanges(options, changes, requesterOf(call));
-        const reply = replyOf(
-          trial,
-          await forecast({ ...trial.context, kubernetes }, configs, talos),
-        );
-        for (
-          const { ref, text } of findOwnerWarnings(state, trial.context.filteredView, trial.steps)
-        ) {
-          reply.actions.push(create(ActionSchema, { ref, text, isWarning: true }));
-        }
-        return reply;
-      }),
+    preview: ({ changes }, call) => bounded(call, () => preview(changes, requesterOf(call))),
     machineConfig: ({ machine, changes }, call) =>
       bounded(call, async () => {
         const ref = readRef(refOf(ClusterMachineConfigPatch, machine.trim().toLowerCase()));
