@@ -3,6 +3,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { startHarness } from "../../cosi/testing.ts";
+import type { Content } from "../../cosi/typed.ts";
 import type { LabelsAndTaints } from "../../kubernetes/node_metadata.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
@@ -23,7 +24,7 @@ machine:
     dedicated: db:NoSchedule
 `;
 
-Deno.test("a taint that release 0.3.0 stored and ignored waits for a user", async () => {
+async function startWorker(applied: Content<typeof ClusterMachineConfigStatus>["spec"]) {
   let node: LabelsAndTaints = { name: "w", resourceVersion: "1", labels: {}, taints: [] };
   const controller = nodeMetadataController({
     clock: systemClock,
@@ -32,25 +33,43 @@ Deno.test("a taint that release 0.3.0 stored and ignored waits for a user", asyn
       patchNodeMetadata: (_target, change) => Promise.resolve(void (node = change)),
     },
   });
-  await using harness = startHarness(clusterSecretsController({ clock: systemClock }), controller);
+  const harness = startHarness(clusterSecretsController({ clock: systemClock }), controller);
   const labels = { [LABEL_CLUSTER]: "c" };
   await harness.create(ClusterConfigVersion, "c", { version: "v1.6" });
   await harness.create(LoadBalancerConfig, "c", { endpoints: ["[fdae::2]:6443"] });
   await harness.create(Cluster, "c", {});
   await harness.eventually(ClusterSecret, "c");
   await harness.create(ClusterMachineIdentity, "m", { nodename: "w" }, { labels });
-  // That release stored the applied configuration, and no `plannedTaints`.
-  const applied = { redactedCurrentMachineConfig: CONFIG };
   await harness.create(ClusterMachineConfigStatus, "m", applied, { labels });
   await harness.create(ClusterMachine, "m", {}, { labels });
+  return { harness, controller, labels, taints: () => node.taints };
+}
+
+Deno.test("a worker gets nothing restricted from a change of its own configuration", async () => {
+  const { harness, taints } = await startWorker({
+    redactedCurrentMachineConfig: CONFIG,
+    plannedTaints: ["dedicated=db:NoSchedule"],
+    drift: { applied: "version: v1alpha1\nmachine: {type: worker}\n" },
+  });
+  await using _ = harness;
+  await harness.settled();
+  deepStrictEqual(taints(), []);
+});
+
+Deno.test("a taint that release 0.3.0 stored and ignored waits for a user", async () => {
+  // That release stored the applied configuration, and no `plannedTaints`.
+  const { harness, controller, labels, taints } = await startWorker({
+    redactedCurrentMachineConfig: CONFIG,
+  });
+  await using _ = harness;
   let id = "";
   await harness.eventuallyWaits(controller.name, "m", (wait) => {
     id = /risk acknowledge ([\w-]+)/.exec(JSON.stringify(wait))?.[1] ?? "";
     ok(id);
   });
   await harness.settled();
-  deepStrictEqual(node.taints, []);
+  deepStrictEqual(taints(), []);
   await harness.create(RiskAcknowledgement, id, {}, { labels });
   await harness.settled();
-  deepStrictEqual(node.taints, [{ key: "dedicated", value: "db", effect: "NoSchedule" }]);
+  deepStrictEqual(taints(), [{ key: "dedicated", value: "db", effect: "NoSchedule" }]);
 });

@@ -139,6 +139,13 @@ export const INPUTS: Readonly<Record<string, (draw: Draw) => Drawn | Promise<Dra
       labels: { ...WORKERS, [label.LABEL_MACHINE_SET]: `${CLUSTER}-workers` },
     }),
   ],
+  "a moved worker": async (draw) => [
+    put(MachineSet, `${CLUSTER}-others`, { spec: {}, labels: WORKERS }),
+    put(MachineSetNode, await drawNode(draw, label.LABEL_WORKER_ROLE), {
+      spec: {},
+      labels: { ...WORKERS, [label.LABEL_MACHINE_SET]: `${CLUSTER}-others` },
+    }),
+  ],
   "a removed worker": async (draw) => [
     remove(MachineSetNode, await drawNode(draw, label.LABEL_WORKER_ROLE)),
   ],
