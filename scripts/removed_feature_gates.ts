@@ -10,6 +10,7 @@
  */
 
 const OUTPUT = "controllers/kubernetes/upgrade/removed_feature_gates.ts";
+const DECLARATION = "export const REMOVED_FEATURE_GATES: Readonly<Record<number, string>>";
 const OLDEST_MINOR = 29;
 
 /** The files that declare and register the gates of the components, by module under `k8s.io`. */
@@ -81,7 +82,7 @@ if (import.meta.main) {
  */
 
 /** The feature gates that each minor version no longer accepts, as a space-separated list. */
-export const REMOVED_FEATURE_GATES: Readonly<Record<number, string>> = {
+${DECLARATION} = {
 ${entries}};
 `,
   );
