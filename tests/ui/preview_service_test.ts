@@ -252,10 +252,10 @@ const STEPS: Record<
       /^REBOOTS .*control-planes.*\nREBOOTS Drains 2 machines .* 1 at a time/,
     );
     deepStrictEqual(
-      (await preview(put(KernelArgs, ids[2] ?? "", { args: ["quiet"] }))).actions.map((
+      (await preview(put(KernelArgs, ids[2] ?? "", { args: ["quiet"] }))).actions.flatMap((
         { machines },
       ) => machines),
-      [[ids[2]]],
+      [ids[2]],
     );
     match(
       wordsOf(await preview(put(EtcdRecovery, "one", { request: "1" }))),
