@@ -25,11 +25,16 @@ const MIB = 1 << 20;
 
 /** The limits that the manual states. */
 export const GIT_LIMITS: GitLimits = {
+  /** Duration of a git fetch. @limit Files and git */
   fetchMs: 120_000,
+  /** Download of one commit, without history. @limit Files and git */
   downloadBytes: 32 * MIB,
+  /** Size of the unpacked commit. @limit Files and git */
   unpackedBytes: 128 * MIB,
   objects: 100_000,
+  /** Files and directories below the path of a git source. @limit Files and git */
   listedEntries: 10_000,
+  /** One file that a git source reads. @limit Files and git */
   fileBytes: 4 * MIB,
   readBytes: 64 * MIB,
 };

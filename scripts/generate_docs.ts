@@ -22,6 +22,7 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   benchmarks: async () => (await import("./docs/benchmarks.ts")).renderBenchmarks(),
   cli: async () => (await import("./docs/cli.ts")).renderCli(),
   configuration: async () => (await import("./docs/configuration.ts")).renderConfiguration(),
+  limits: async () => (await import("./docs/limits.ts")).renderLimits(),
   metrics: async () => (await import("./docs/metrics.ts")).renderMetrics(),
   "reason-codes": async () => (await import("./docs/reason_codes.ts")).renderReasonCodes(),
   resources: async () => (await import("./docs/resources.ts")).renderResources(),

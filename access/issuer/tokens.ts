@@ -26,10 +26,15 @@ import { PublicKey } from "../../resources/auth/public_key.ts";
 /** The ID of the only OIDC client, as written in kubeconfigs. */
 export const CLIENT_ID = "native";
 
-/** The maximum lifetime of a token that acts as the requesting account. */
+/** Lifetime of a user's Kubernetes token. @limit Access */
 export const PERSONAL_LIFETIME_MS = 8 * 3_600_000;
 
-/** Keeps a script that requests tokens in a loop from filling the state. */
+/**
+ * Kubernetes tokens of an account. Keeps a script that requests tokens in a loop from filling the
+ * state.
+ *
+ * @limit Access
+ */
 const MAX_TOKENS_PER_ACCOUNT = 5_000;
 
 /** A request for a token. */

@@ -27,7 +27,7 @@ import { hashOf, newToken } from "./tickets.ts";
 
 const FILE = "admin-link";
 
-/** The lifetime of a link that grants the Admin role. */
+/** Lifetime of a link from `batuta key admin`. @limit Access */
 export const ADMIN_LINK_MS = 3_600_000;
 
 /** Builds the sign-in URL for a link token. */

@@ -38,6 +38,7 @@ import { auditSignIn, type SignInContext } from "./site.ts";
 import { hashOf, newToken } from "./tickets.ts";
 
 // Long enough for a recipient who opens the link after a weekend.
+/** Lifetime of a user's sign-in link. @limit Access */
 const USER_LINK_MS = 72 * 3_600_000;
 
 /** A valid link. */

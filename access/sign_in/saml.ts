@@ -38,6 +38,7 @@ const CALLBACK = "/saml/acs";
 const METADATA = "/saml/metadata";
 const METADATA_MS = 3_600_000;
 const TIMEOUT_MS = 10_000;
+/** Allowed clock difference of a SAML provider. @limit Access */
 const CLOCK_SKEW_MS = 120_000;
 const BEARER = "urn:oasis:names:tc:SAML:2.0:cm:bearer";
 const TRANSIENT = "urn:oasis:names:tc:SAML:2.0:nameid-format:transient";

@@ -21,8 +21,9 @@ import { type Change, changePerson, findPersonById, type Person } from "./people
 import { auditSignIn, type SignInContext } from "./site.ts";
 import { hashOf, newToken } from "./tickets.ts";
 
+/** Lifetime of a browser session. @limit Access */
 const LIFETIME_MS = 8 * 3_600_000;
-/** How long after sign-in a session may change credentials. */
+/** Changing credentials in the browser needs a sign-in this recent. @limit Access */
 const FRESH_MS = 10 * 60_000;
 /** The time for the steps of an action, between its check and its last write. */
 const ACTION_MS = 60_000;

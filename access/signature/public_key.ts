@@ -27,7 +27,7 @@ export interface KeyRules {
   readonly needsEmail?: boolean;
 }
 
-/** The maximum lifetime of a user's key. */
+/** Lifetime of a command-line login. @limit Access */
 export const USER_KEY_LIFETIME_MS = 8 * 3_600_000;
 
 /** About three times the size of a 4096-bit RSA key with two subkeys. */

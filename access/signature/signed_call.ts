@@ -34,7 +34,7 @@ export const COVERED = [
   ENTRIES.timestamp,
 ] as const;
 
-/** The maximum clock skew between client and server. */
+/** Allowed clock difference of a signed call. @limit Access */
 export const MAX_SKEW_MS = 5 * 60_000;
 
 /**

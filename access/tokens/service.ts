@@ -31,6 +31,7 @@ import { describeToken, storeToken, type TokenOrder } from "./store.ts";
 
 type Context = Omit<SignInContext, "url">;
 
+/** Default lifetime of a bearer token. @limit Access */
 const DEFAULT_LIFETIME_MS = 30 * 86_400_000;
 const MAX_DESCRIPTION = 256;
 

@@ -21,7 +21,11 @@ interface History {
   readonly lastBackupAttempt?: Timestamp | undefined;
 }
 
-/** Jitter: a backup starts up to this much early, in ms, to spread the clusters' backups. */
+/**
+ * A scheduled etcd backup starts up to this much early. That spreads the clusters' backups.
+ *
+ * @limit Clusters
+ */
 const JITTER_MS = 10 * 60_000;
 /** A scheduled backup that failed is tried again after this time, in ms. */
 const RETRY_MS = 5 * 60_000;

@@ -14,7 +14,7 @@ import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 
-/** The most changes in one change set. */
+/** Resources in one plan or sync; `apply` writes more without a plan. @limit Files and git */
 export const MAX_CHANGES = 10_000;
 
 /** The author of the writes of the account "server". No user has it, because it is no email address. */

@@ -28,6 +28,7 @@ import { LONGHORN } from "./presets/longhorn.ts";
 import { ROOK_CEPH } from "./presets/rook_ceph.ts";
 
 const MAX_LENGTH = 16 * 1024;
+/** Health checks of a cluster. @limit Clusters */
 const MAX_CHECKS = 16;
 const MAX_FAILURE_LENGTH = 300;
 

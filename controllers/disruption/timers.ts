@@ -4,6 +4,7 @@
  * The durations that decide whether a machine goes down, or when an operation stops waiting for it,
  * in ms. Polling intervals and the deadlines of calls stay with their code.
  *
+ * @limits Taking a machine down
  * @module
  */
 

@@ -10,7 +10,12 @@
 
 import { sh } from "../../base/shell.ts";
 
-/** The timeout in ms. It is longer than a slow machine takes to install, reboot and join etcd. */
+/**
+ * A wait that protects etcd requires action after this time. It is longer than a slow machine takes
+ * to install, reboot and join etcd.
+ *
+ * @limit Clusters
+ */
 export const OPERATOR_TIMEOUT_MS = 30 * 60_000;
 
 /** Users and their alerts match this text, so it must not change. */

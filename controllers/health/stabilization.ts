@@ -46,7 +46,7 @@ export interface Criteria {
   readonly stabilizationMs: number;
 }
 
-/** How long a change is given to fix the checks that already failed before it, in ms. */
+/** A check that failed before a change is awaited for this long. @limit Rollouts */
 const RECOVERY_MS = 60_000;
 
 /** Talos applies a configuration asynchronously, so a single observation is never enough. */

@@ -75,7 +75,12 @@ export interface Diagnosis extends Pick<Failure, "component" | "evidence"> {
 
 const POLL_MS = 3_000;
 const SLOW_POLL_MS = 10_000;
-/** A failed probe runs again every 5 seconds. One failure may be a lost packet. */
+/**
+ * A change has failed if a probe fails for this long. It runs again every 5 seconds, because one
+ * failure may be a lost packet.
+ *
+ * @limit Rollouts
+ */
 const PROBE_FAILED_MS = 15_000;
 
 /** The log that explains a failed check or probe. For the others it is the kernel log. */

@@ -9,15 +9,22 @@
 
 import type { Check, Finding } from "../health/checks.ts";
 
-/** A fault that has lasted this long is evidence against the change. */
+/** A change has failed if an outcome check fails for this long. @limit Rollouts */
 const LASTING_MS = 30_000;
 
-/** The same for a kubelet or a Node, which every restart of the kubelet makes unready, in ms. */
+/**
+ * A change has failed if the kubelet or Node is unready for this long. Every restart of the kubelet
+ * makes them unready.
+ *
+ * @limit Rollouts
+ */
 const UNREADY_MS = 45_000;
 
 /**
- * The same while a machine recovers from a boot or from an earlier failure. Pods crash until the pod
- * network is up, and controllers and diagnostics take up to 90 seconds to notice a fix.
+ * After a reboot or an earlier failure, an outcome check may fail for this long. Pods crash until
+ * the pod network is up, and controllers and diagnostics take up to 90 seconds to notice a fix.
+ *
+ * @limit Rollouts
  */
 const LASTING_IN_RECOVERY_MS = 180_000;
 

@@ -49,6 +49,7 @@ interface Deletion {
   readonly nodes: readonly string[];
 }
 
+/** A Node without a machine is deleted when it has been silent for this long. @limit Clusters */
 const SILENCE_MS = 10 * 60_000;
 const REQUEUE = { retryAfterMs: 60_000 };
 

@@ -38,7 +38,7 @@ import type { Alert } from "./findings.ts";
 /** A message in an outbox. */
 export type StoredMessage = Resource<typeof NotificationMessage>;
 
-/** The most messages in one outbox. */
+/** Messages in the outbox of a notification target. @limit Server */
 export const MAX_MESSAGES = 1_000;
 const MAX_OUTBOX_BYTES = 16 << 20;
 /** Well below the largest value that etcd stores. */

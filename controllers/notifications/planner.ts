@@ -69,7 +69,12 @@ interface Changes extends AlertPlan {
   isIncomplete: boolean;
 }
 
-/** The machines of a site that loses its connection are detected over about a minute. */
+/**
+ * Alerts that start within this time share one message. The machines of a site that loses its
+ * connection are detected over about a minute.
+ *
+ * @limit Server
+ */
 const GROUP_WAIT_MS = 90_000;
 /** A new machine reports its host name within this time. */
 const MAX_OCCURRENCE_DELAY_MS = 30_000;

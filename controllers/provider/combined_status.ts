@@ -35,7 +35,12 @@ export interface ProviderPort {
   dismiss(id: string): Promise<void>;
 }
 
-/** A provider counts as disconnected after this time, in ms: three heartbeats of the SDK. */
+/**
+ * A provider without a heartbeat for this long is disconnected. That is three heartbeats of the
+ * SDK.
+ *
+ * @limit Machines
+ */
 const SILENT_MS = 90_000;
 
 const INPUTS = {

@@ -19,7 +19,7 @@ import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { type PendingPorts, pendingRisks } from "./pending.ts";
 import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "./risk.ts";
 
-/** How long an acknowledgement waits for its change to be written. */
+/** The acknowledgement of a change that is never made expires after this time. @limit Rollouts */
 const UNUSED_MS = 3_600_000;
 
 const INPUTS = {

@@ -58,7 +58,7 @@ import {
 } from "../disruption/timers.ts";
 import { FINAL_CHECK_POLL_MS } from "../disruption/final_check.ts";
 
-/** An etcd downgrade that takes longer is reported as an error. */
+/** Timeout of an etcd downgrade. @limit Rollouts */
 const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;
 
 const RECOVERY_ADVICE =

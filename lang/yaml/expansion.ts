@@ -4,7 +4,7 @@
 
 import type { YamlNode } from "./node.ts";
 
-/** The size limit of a YAML text, before and after its aliases are expanded. */
+/** Size of a YAML input, with its aliases expanded. @limit Files and git */
 export const MAX_YAML_BYTES = 16 << 20;
 
 /** The most that aliases may add to a text, so that a small input cannot cause much work. */

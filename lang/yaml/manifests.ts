@@ -30,7 +30,11 @@ export interface Manifest extends ObjectName {
   readonly object: Tree;
 }
 
-/** The keys of all objects must fit into one inventory ConfigMap. */
+/**
+ * Objects in a manifest group. The keys of all objects must fit into one inventory ConfigMap.
+ *
+ * @limit Clusters
+ */
 const MAX_OBJECTS = 2_000;
 const MAX_PROBLEMS = 10;
 

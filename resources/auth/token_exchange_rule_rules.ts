@@ -7,6 +7,7 @@ import { identityOf, kindOf } from "./names.ts";
 import { lifetimeMsOf, normalIssuer, TokenExchangeRule } from "./token_exchange_rule.ts";
 import { checkTokenScope } from "./token_scope.ts";
 
+/** Longest lifetime of a CI job's token. @limit Access */
 const MAX_LIFETIME_MS = 12 * 3_600_000;
 const MAX_CLAIMS = 32;
 const MAX_PATTERN = 512;

@@ -19,6 +19,7 @@ import {
 
 type SourceRule = Rule<typeof GitSource.schema>;
 
+/** Git sources. @limit Files and git */
 const MAX_SOURCES = 100;
 const MAX_PATTERNS = 100;
 

@@ -23,7 +23,12 @@ import { expiryMs, limitsOf } from "./join_token_terms.ts";
 type TokenRule = Rule<typeof JoinTokenSpecSchema>;
 
 const MAX_NAME_LENGTH = 128;
-/** The list is parsed on every join. Use several tokens for more machines. */
+/**
+ * UUIDs that a join token can name. The list is parsed on every join. Use several tokens for more
+ * machines.
+ *
+ * @limit Machines
+ */
 const MAX_MACHINES = 1_000;
 /** The upper limit of protobuf timestamps. */
 const YEAR_10000_MS = 253_402_300_800_000;

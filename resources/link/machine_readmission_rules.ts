@@ -12,7 +12,7 @@ import type { MachineReadmissionSpec } from "../../proto/gen/batuta/join_pb.ts";
 import { defineRules, onWrite } from "../rules.ts";
 import { MachineReadmission } from "./machine_readmission.ts";
 
-/** The default lifetime of a readmission, in ms. */
+/** Default duration of a readmission. @limit Machines */
 export const READMISSION_MS = 3_600_000;
 
 /** Seven days. Until it expires, any machine can claim the UUID, so the lifetime is limited. */

@@ -21,6 +21,7 @@ import { ClusterMaintenance } from "./cluster_maintenance.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 
+/** Maintenance windows of a cluster. @limit Clusters */
 const MAX_WINDOWS = 16;
 const MAX_EXCEPTIONS = 100;
 const MAX_REASON_LENGTH = 200;

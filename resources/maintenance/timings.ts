@@ -10,18 +10,22 @@
 import { parseDuration } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpec } from "../../proto/gen/batuta/maintenance_pb.ts";
 
-/** The default try mode timeout, the same as in Talos. */
+/** Default timeout of try mode. It is the same as in Talos. @limit Rollouts */
 const TRIAL_MS = 60_000;
 
 /**
- * The default stabilization period of a control plane. It exceeds the 15-second interval at which
- * Talos polls static pod statuses.
+ * Default stabilization period of a control plane. It exceeds the 15-second interval at which Talos
+ * polls static pod statuses.
+ *
+ * @limit Rollouts
  */
 const CONTROL_PLANE_WATCH_MS = 25_000;
 
 /**
- * The stabilization period of a worker. It covers two kubelet health checks by Talos and one
- * renewal of the node lease.
+ * Stabilization period of a worker, at most that of a control plane. It covers two kubelet health
+ * checks by Talos and one renewal of the node lease.
+ *
+ * @limit Rollouts
  */
 const WORKER_STABILIZATION_MS = 10_000;
 

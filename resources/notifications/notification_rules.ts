@@ -12,6 +12,7 @@ import { NotificationSilence } from "./notification_silence.ts";
 import { NotificationTarget } from "./notification_target.ts";
 import { check, quoted, settingsOf, silenceOf, targetOf, urlOf } from "./settings.ts";
 
+/** Notification targets. @limit Server */
 const MAX_TARGETS = 20;
 const MAX_SILENCES = 1_000;
 /** Well-formed values that stand for a token, so that the other fields can be checked without it. */

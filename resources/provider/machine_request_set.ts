@@ -43,5 +43,9 @@ export const MachineRequestSet = defineResource({
   },
 });
 
-/** The maximum size of a set. It limits the cost of a typo. */
+/**
+ * Machines that one set can request from a provider. It limits the cost of a typo.
+ *
+ * @limit Machines
+ */
 export const MAX_REQUESTS = 1_000;

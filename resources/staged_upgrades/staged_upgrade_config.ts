@@ -41,7 +41,7 @@ export const StagedUpgradeCommand = defineResource({
   access: "hidden",
 });
 
-/** The most clusters in one staged upgrade, whose status is a single resource. */
+/** Clusters in a staged upgrade. Its status is a single resource. @limit Rollouts */
 export const MAX_CLUSTERS = 1_000;
 
 /** The settings with their defaults, and without white space, empty items and the `v` of versions. */

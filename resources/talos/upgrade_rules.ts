@@ -19,9 +19,13 @@ import {
 import { ExtensionsConfiguration } from "./extensions_configuration.ts";
 import { KernelArgs } from "./kernel_args.ts";
 
+/** System extensions in a list. @limit Machines */
 const MAX_EXTENSIONS = 128;
 /**
- * The kernel command line is limited to 2,048 bytes, and Talos and the server need part of that.
+ * Characters of a machine's extra kernel arguments. The kernel command line is limited to 2,048
+ * bytes, and Talos and the server need part of that.
+ *
+ * @limit Machines
  */
 const MAX_ARGS_LENGTH = 1_024;
 const MIN_INTERVAL_MS = 5_000;

@@ -54,8 +54,13 @@ export interface Named {
 /** A new value, or else the earlier version to restore. */
 type Request = Named & { readonly value: string; readonly restoreVersion: number };
 
+/** Size of a secret. @limit Clusters */
 const MAX_VALUE_BYTES = 64 << 10;
-/** Every line of a machine's log is searched for the secrets of its cluster. */
+/**
+ * Secrets of a cluster. Every line of a machine's log is searched for the secrets of its cluster.
+ *
+ * @limit Clusters
+ */
 const MAX_PER_CLUSTER = 100;
 
 /** Audits a change, and adds it to the history with only the versions; 0 stands for no secret. */

@@ -56,7 +56,11 @@ export interface LinkUse {
 
 const HOUR_MS = 3_600_000;
 
-/** How long the Link of a machine that was never installed is kept, in ms. */
+/**
+ * A disconnected free machine that was never installed is forgotten after this time.
+ *
+ * @limit Machines
+ */
 const UNINSTALLED_MS = 30 * 24 * HOUR_MS;
 
 /** More Links than this without hardware data indicate abuse. */

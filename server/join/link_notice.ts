@@ -18,7 +18,11 @@ import { expiryMs, limitsOf } from "../../resources/link/join_token_terms.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { hasRevokedKey, type Link } from "../../resources/link/link.ts";
 
-/** The time between the announcement and the deletion, in ms. */
+/**
+ * A disconnected, installed free machine is forgotten this long after the warning.
+ *
+ * @limit Machines
+ */
 export const NOTICE_MS = 30 * 24 * 3_600_000;
 
 /** The next step for the Link of a disconnected machine that is in no cluster. */

@@ -45,7 +45,12 @@ interface Api extends JsonApiOptions {
   readonly encoder: JsonEncoder;
 }
 
-/** The server parses a body on its only thread, so the limit is lower than gRPC's. */
+/**
+ * Request body in the JSON API. The server parses a body on its only thread, so the limit is lower
+ * than gRPC's.
+ *
+ * @limit Server
+ */
 const MAX_BODY_BYTES = 4 << 20;
 
 /** Proxies close connections that are idle for a minute. */

@@ -53,6 +53,7 @@ export interface ViewOptions
   readableChanges(options: ViewOptions, caller: Caller, all: PastChange[]): PastChange[];
 }
 
+/** Browser tabs of an account. @limit Server */
 const MAX_SESSIONS = 16;
 const MAX_WATCHES = 256;
 /** The approximate size of a reference in memory, excluding its strings. */

@@ -18,7 +18,12 @@ import { findLastChange } from "./last_change.ts";
 
 const DAY_MS = 86_400_000;
 const KEPT_MS = 30 * DAY_MS;
-/** The limit per machine. It is low because the whole state is kept in memory. */
+/**
+ * Configuration diffs that are kept for a machine. It is low because the whole state is kept in
+ * memory.
+ *
+ * @limit Rollouts
+ */
 const MAX_KEPT = 50;
 
 const INPUTS = { stored: quiet(many(MachineConfigDiff, LABEL_MACHINE)) };

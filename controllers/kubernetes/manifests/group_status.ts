@@ -56,7 +56,7 @@ interface GroupFacts extends FactsOf<typeof INPUTS> {
 
 type GroupPlan = Plan<typeof KubernetesManifestGroupStatus, GroupPass>;
 
-/** The interval at which drift is corrected. */
+/** A manifest group in mode `FULL` is applied again at this interval. @limit Clusters */
 const DRIFT_MS = 5 * 60_000;
 
 /** The longest time between two looks at a running Helm hook. */
@@ -64,7 +64,7 @@ const HOOK_POLL_MS = 5_000;
 
 const HOLD_MS = 10_000;
 
-/** After this time a deleted group is destroyed, even if some of its objects remain. */
+/** A deleted manifest group tries to delete its objects for this long. @limit Clusters */
 const REMOVAL_MS = 10 * 60_000;
 
 export function manifestGroupStatusController(

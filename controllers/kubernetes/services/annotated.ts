@@ -12,6 +12,7 @@ import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 
 /** A size limit in characters, because anyone who can create a Service writes into the state. */
 const MAX_LENGTH = 512 * 1024;
+/** Exposed Services of a cluster. @limit Clusters */
 const MAX_SERVICES = 200;
 
 export function annotatedServicesController(

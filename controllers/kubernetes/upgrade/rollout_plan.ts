@@ -57,7 +57,12 @@ type Progress = Partial<Pick<Rollout, "activity" | "reason" | "error">> & {
   readonly needsChecks?: true;
 };
 
-/** A step that takes longer is reported as failed, but the upgrade keeps waiting for it. */
+/**
+ * A Kubernetes upgrade fails if a component is unready for this long. It keeps waiting for the
+ * component.
+ *
+ * @limit Rollouts
+ */
 const STEP_MS = 5 * 60_000;
 const CHECK_AGAIN_MS = 30_000;
 

@@ -15,11 +15,20 @@ import { listResources, putResource, removeResource } from "../../../cosi/typed.
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangePage } from "../../../resources/system/change_page.ts";
 
-/** The limits of each quota; its oldest changes are removed first. */
+/**
+ * Changes in the history of a cluster. The oldest changes of a quota are removed first.
+ *
+ * @limit Server
+ */
 const MAX_CHANGES = 5_000;
+/** Size of the history of a cluster. @limit Server */
 const MAX_BYTES = 8 << 20;
 
-/** The limit of all quotas together. Deleted clusters and users keep their quota until it expires. */
+/**
+ * Size of all histories. Deleted clusters and users keep their quota until it expires.
+ *
+ * @limit Server
+ */
 const MAX_TOTAL_BYTES = 128 << 20;
 
 /** The size limit of one change and of one page, because etcd accepts only 1.5 MiB per request. */

@@ -18,6 +18,7 @@ export const LIMITS = {
   /** An encrypted IPv6 endpoint takes 32 bytes. */
   endpointBytes: 64,
   endpoints: 128,
+  /** Discovery entries of a cluster. @limit Clusters */
   affiliates: 5_000,
   /** The first message of a watch has the whole cluster, and Go clients accept at most 4 MiB. */
   clusterBytes: 3 * 1024 * 1024,

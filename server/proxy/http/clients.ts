@@ -64,6 +64,7 @@ const MAX_UNAUTHENTICATED = 512;
 /** No connection is accepted while this many requests, each with its head, wait for a decision. */
 const MAX_WAITING = 1_024;
 
+/** Connections to the Kubernetes proxy. @limit Server */
 const MAX_CLIENTS = 20_000;
 const FIRST_REQUEST_MS = 10_000;
 

@@ -44,7 +44,7 @@ interface ProxiedCall {
   readonly timeoutMs?: number;
 }
 
-/** Calls to machines that one account may have open. */
+/** Open `talosctl` calls of an account. @limit Server */
 export const MAX_OPEN_CALLS = 2_000;
 /** The largest message that Talos clients accept. */
 const MAX_JOINED_BYTES = 32 * 1024 * 1024;

@@ -42,6 +42,7 @@ export interface BackupSubject {
 }
 
 const EPHEMERAL = new Set(CATALOGUE.flatMap(({ type, ephemeral }) => ephemeral ? type : []));
+/** Size of each file that a server backup includes. @limit Server */
 const MAX_FILE_BYTES = 4 << 20;
 
 /**

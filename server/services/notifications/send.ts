@@ -13,6 +13,7 @@ import type { Delivery } from "./delivery.ts";
 import { post } from "./http.ts";
 import { requestOf } from "./requests.ts";
 
+/** Timeout of a notification's delivery. @limit Server */
 const TIMEOUT_MS = 20_000;
 
 /** Creates the function that sends. Messages link to the web interface at `serverUrl`. */

@@ -54,6 +54,7 @@ export interface LifecycleRequest {
 
 type Status = Resource<typeof MachineStatus>;
 
+/** Timeout of `machine install` and `machine upgrade`. @limit Machines */
 const TASK_MS = 45 * 60_000;
 const POLL_MS = 200;
 /** How long a request waits for the data of a machine that has just connected. */

@@ -44,7 +44,10 @@ export interface Progress {
 }
 
 /**
- * Leaves room for the error list and encryption, because the bundle must fit in one 32 MiB message.
+ * Size of a support bundle. Leaves room for the error list and encryption, because the bundle must
+ * fit in one 32 MiB message.
+ *
+ * @limit Server
  */
 const LIMIT_BYTES = 30 << 20;
 const ERRORS_LENGTH = 1 << 20;
