@@ -1,97 +1,92 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Benchmarks the state server against the COSI reference server, with the public Go client. Both of
- * those are in the folder `conformance` of `BATUTA_RECORDINGS`. `BATUTA_BENCH_ONLY` selects measurements by a regular
- * expression.
+ * Benchmarks the state server against the COSI runtime's, in memory and with a file: SQLite here, and
+ * bbolt there. One Go client calls them in turn, with specs of 1 KiB. It needs Go.
  *
  * @module
  */
 
-import { findRecording } from "../../base/testing_recordings.ts";
-import { report, sized } from "./figures.ts";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { endChild } from "../support/child_process.ts";
+import { compileGo } from "../support/go_program.ts";
+import { within } from "../support/server_process.ts";
+import { median, report, sized } from "./figures.ts";
 
-const SUITES = findRecording("conformance");
+/** A call of `state_peer`, and its number of callers, watches or resources. */
+type Measurement = readonly [call: "Get" | "Create" | "Update" | "Watch" | "List", count: number];
+
 const SERVER = new URL("../support/state_server.ts", import.meta.url).pathname;
+const ROUNDS = sized(3, 1);
+const ROUND_MS = sized(1_000, 100);
 
-/** Seconds for each measurement and server. */
-const DURATION = sized("2s", "1s");
+const WRITES: readonly Measurement[] = [["Create", 1], ["Create", 64], ["Update", 1], [
+  "Update",
+  64,
+]];
 
-/** The measurements to run for each store. Reads do not depend on the store, so they run once. */
-const STORES: Readonly<Record<string, string>> = {
-  memory: sized("(Get|Create|Update), (1|64) at|List of 10000|watch|bootstrap", "Get, 64"),
-  sqlite: sized("(Create|Update), (1|64) at", "Create, 64"),
-};
+/** Reads do not depend on the store, so they run only in memory. */
+const READS: readonly Measurement[] = [
+  ["Get", 1],
+  ["Get", 64],
+  ["List", sized(10_000, 100)],
+  ["Watch", 1],
+  ["Watch", sized(1_000, 10)],
+];
 
-/** The metrics for the result table; latencies and CPU time are only printed. */
-const METRICS: ReadonlySet<string> = new Set(["calls", "events", "time"]);
+const program = await compileGo(new URL("state_peer/", import.meta.url), "state_peer");
 
-interface Row {
-  readonly measurement: string;
-  readonly metric: string;
-  readonly unit: string;
-  readonly tested_median: number;
-  readonly peer_median?: number;
+/** Starts a server that ends with `stack`, and returns its address. */
+async function start(
+  stack: AsyncDisposableStack,
+  command: string,
+  args: string[],
+): Promise<string> {
+  const child = new Deno.Command(command, { args, stdout: "null", stderr: "piped" }).spawn();
+  let log = "";
+  const logged = child.stderr.pipeThrough(new TextDecoderStream()).pipeTo(
+    new WritableStream({ write: (text) => void (log += text) }),
+  );
+  stack.defer(async () => {
+    await endChild(child, "SIGKILL");
+    await logged;
+  });
+  const findAddress = () => /"address":"([^"]+)","msg":"listening"/.exec(log)?.[1] ?? "";
+  await within(60_000, `${command} listens`, () => Promise.resolve(findAddress() !== ""));
+  return findAddress();
 }
 
-async function copyTree(from: string, to: string): Promise<void> {
-  await Deno.mkdir(to);
-  for await (const { name, isDirectory } of Deno.readDir(from)) {
-    if (isDirectory) await copyTree(`${from}/${name}`, `${to}/${name}`);
-    else await Deno.writeFile(`${to}/${name}`, await Deno.readFile(`${from}/${name}`));
-  }
+async function measure(address: string, [call, count]: Measurement): Promise<number> {
+  const { stdout } = await promisify(execFile)(program, [address, call, `${count}`, `${ROUND_MS}`]);
+  return Number(stdout);
 }
 
-async function run(command: string, args: readonly string[], cwd: string): Promise<string> {
-  const { code, stdout } = await new Deno.Command(command, {
-    args: [...args],
-    cwd,
-    stderr: "inherit",
-  }).output();
-  if (code !== 0) throw new Error(`${command} ${args.join(" ")} ended with ${code}`);
-  return new TextDecoder().decode(stdout);
-}
-
-/** Measures one store and prints its figures. */
-async function measure(store: string, only: string, directory: string): Promise<void> {
-  const own = `exec ${Deno.execPath()} run -A --no-check ${SERVER} --address $ADDR --data $DATA`;
-  const data = store === "memory" ? "" : " -data $DATA";
-  const json = await run(`${directory}/bench`, [
-    "-cmd",
-    `${own} --store ${store}`,
-    "-peer-cmd",
-    `exec ${directory}/refserver -addr $ADDR${data}`,
-    "-duration",
-    DURATION,
-    "-only",
-    Deno.env.get("BATUTA_BENCH_ONLY") ?? only,
-    "-json",
-    "-",
-  ], directory);
-  const { rows }: { rows: readonly Row[] } = JSON.parse(json);
-  for (const { measurement, metric, unit, tested_median: value, peer_median: peerValue } of rows) {
-    const name = `${store}: ${measurement}`;
-    const peer = peerValue === undefined ? undefined : { peer: "COSI runtime", peerValue };
-    if (METRICS.has(metric)) report(name, value, unit, peer);
-    else console.log(`${name}, ${metric}: ${value} ${unit}, ${peerValue} for the reference`);
-  }
-}
-
-if (SUITES === undefined) {
-  console.error('The benchmark needs Go, and the folder "conformance" in BATUTA_RECORDINGS');
-  Deno.exit(1);
-}
-const directory = await Deno.makeTempDir();
-try {
-  await copyTree(SUITES, `${directory}/suite`);
-  for (const program of ["bench", "refserver"]) {
-    await run(
-      "go",
-      ["build", "-o", `${directory}/${program}`, `./cmd/${program}`],
-      `${directory}/suite`,
+async function compare(store: "memory" | "sqlite", list: readonly Measurement[]): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const options = ["--address", "127.0.0.1:0", "--data", folder, "--store", store];
+  const own = await start(stack, Deno.execPath(), ["run", "-A", "--no-check", SERVER, ...options]);
+  const files = store === "sqlite" ? [`${folder}/bolt.db`] : [];
+  const reference = await start(stack, program, ["serve", ...files]);
+  for (const measurement of list) {
+    const values: number[] = [];
+    const peerValues: number[] = [];
+    for (let round = 0; round < ROUNDS; round++) {
+      values.push(await measure(own, measurement));
+      peerValues.push(await measure(reference, measurement));
+    }
+    const [call, count] = measurement;
+    const peer = { peer: "COSI runtime", peerValue: median(peerValues) };
+    report(
+      `${store}: ${call}, ${count} at once`,
+      median(values),
+      call === "List" ? "ms" : "/s",
+      peer,
     );
   }
-  for (const [store, only] of Object.entries(STORES)) await measure(store, only, directory);
-} finally {
-  await Deno.remove(directory, { recursive: true });
 }
+
+await compare("memory", [...READS, ...WRITES]);
+await compare("sqlite", WRITES);
