@@ -3,6 +3,7 @@
 /** Why a change to a machine has not started. @module */
 
 import { defineReasons } from "../../base/reason.ts";
+import { listedNames } from "../../base/words.ts";
 
 const NORMAL_RESTART =
   "Batuta continues when the machine is healthy, and reports a failure if that takes too long.";
@@ -53,7 +54,7 @@ export const RolloutReason = defineReasons({
     severity: "progress",
     message: (busy: readonly string[] = []) =>
       "waiting for a rollout slot" +
-      (busy.length === 0 ? "" : `: ${busy.join(", ")} must finish first`),
+      (busy.length === 0 ? "" : `: ${listedNames(busy)} must finish first`),
     description: "The update strategy of the machine set limits how many machines change at once.",
     nextStep: "Batuta continues when the machines that are being changed are healthy again.",
   },

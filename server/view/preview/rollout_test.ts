@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { limitOf } from "../../../controllers/rollout/machine_set_slots.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { createOverlay } from "../../api/overlay.ts";
+import { derive } from "./context.ts";
+import { predictDurations } from "./duration.ts";
+import { predictRollout, type RolloutAction } from "./rollout.ts";
+
+/** The sentences of a change to 100 workers, on a server with waves. */
+async function describe(action: Partial<RolloutAction>, maxParallelism = 0): Promise<string[]> {
+  const after = createOverlay({ peek: () => undefined, snapshot: () => [] });
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
+  const spec = { updateStrategy: 1, updateStrategyConfig: { rolling: { maxParallelism } } };
+  derive(after, RiskPolicy, RISK_POLICY_ID, { spec: { rolloutWaves: true } });
+  derive(after, MachineSet, "s", { spec, labels });
+  for (let number = 0; number < 100; number++) {
+    for (const type of [MachineSetNode, ClusterMachine, ClusterMachineStatus]) {
+      derive(after, type, `w${number}`, { spec: {}, labels });
+    }
+  }
+  const filteredView = { has: () => true, look: () => "missing" as const };
+  const context = { before: after, after, filteredView, made: [], nowMs: 0, pause: async () => {} };
+  const effects = await predictRollout(context, listResources(after, ClusterMachine), {
+    words: (machines) => machines,
+    weight: Weight.RESTART,
+    limitOf: (set) => limitOf(set, true),
+    work: "apply",
+    ...action,
+  });
+  return [...effects, ...predictDurations(effects)].map(({ text }) => text);
+}
+
+Deno.test("a plan names the waves of a change, and estimates its duration", async () => {
+  const changeOf = (isInert: boolean) => () => ({ key: "a", isInert });
+  deepStrictEqual(await describe({ changeOf: changeOf(true) }), [
+    "100 machines of s, one first and then in growing waves.",
+    "The rollout in c takes about 2 minutes.",
+  ]);
+  deepStrictEqual(await describe({ changeOf: changeOf(false) }), [
+    "100 machines of s, one first and then in growing waves of up to 10.",
+    "The rollout in c takes about 3 minutes.",
+  ]);
+  deepStrictEqual(await describe({ changeOf: changeOf(true) }, 2), [
+    "100 machines of s, 2 at a time.",
+    "The rollout in c takes about 11 minutes.",
+  ]);
+  deepStrictEqual(await describe({ work: "reboot", purpose: DisruptionPurpose.CONFIG }), [
+    "100 machines of s, 1 at a time.",
+    "The rollout in c takes about 3.5 hours, if a drain and a reboot take about 2 minutes.",
+  ]);
+});
