@@ -40,6 +40,8 @@ uiTest("a bad patch is reverted from the Fleet page", {
   machines: 3,
   cluster: true,
   secured: true,
+  // A rollback would heal the machine before the user reverts the patch.
+  config: { risks: { automaticRollback: false } },
 }, async (ui, t) => {
   const page = await ui.open("/ui/", { role: "Operator" });
   const [code, output] = await ui.shell(PATCH);

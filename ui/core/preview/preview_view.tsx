@@ -189,12 +189,14 @@ function Parts({ of }: { of: readonly { text: string; diff: string }[] }) {
     <ul className="stack tight">
       {first.map(({ text, diff }, at) => (
         <li key={at}>
-          <details open={of.length === 1}>
-            <summary>
-              <Text value={text} />
-            </summary>
-            <Diff unified={diff} />
-          </details>
+          {diff === "" ? <Text value={text} /> : (
+            <details open={of.length === 1}>
+              <summary>
+                <Text value={text} />
+              </summary>
+              <Diff unified={diff} />
+            </details>
+          )}
         </li>
       ))}
       {more}
