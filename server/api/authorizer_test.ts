@@ -37,6 +37,7 @@ const HIDDEN = [
   "Kubeconfigs.omni.sidero.dev",
   "KubernetesResources.omni.sidero.dev",
   "KubernetesTokens.batuta.altlinux.org",
+  "MachineConfigs.config.talos.dev",
   "MachineJoinConfigs.omni.sidero.dev",
   "NodeUniqueTokens.omni.sidero.dev",
   "NotificationAlerts.batuta.altlinux.org",
