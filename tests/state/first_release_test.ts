@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks out the first release from git, creates a cluster with it, upgrades to this release and
- * rolls back.
+ * Checks out the first and the latest release from git, creates a cluster with each, and upgrades to
+ * this release. The first is also rolled back. Unlike the recorded states, this needs only the
+ * repository.
  */
 
 import { match, ok, rejects } from "node:assert/strict";
@@ -15,24 +16,17 @@ import { checkOpensWithoutLoss, checkServerStarts, USER_TYPES } from "../support
 import { releaseTest, run } from "./release.ts";
 
 /** The build of 0.1.0 that wrote state format 1. */
-const RELEASE = "6ce3ff6";
+const FIRST_RELEASE = "6ce3ff6";
+/** 0.3.0, from which most servers are upgraded. */
+const LATEST_RELEASE = "2f9d4277";
 const MAIN = ["run", "-A", "--no-check", "main.ts"];
 
 /** Runs the release's lab until its cluster is ready, and records the output of its CLI. */
-async function record(source: string, folder: string): Promise<void> {
+async function record(source: string, folder: string, isLatest: boolean): Promise<void> {
   const api = `127.0.0.1:${freeTcpPort()}`;
-  const list = (type: string) =>
-    run(
-      source,
-      Deno.execPath(),
-      ...MAIN,
-      "ctl",
-      "list",
-      type,
-      "-oyaml",
-      "--endpoint",
-      `http://${api}`,
-    );
+  const ctl = (...args: string[]) =>
+    run(source, Deno.execPath(), ...MAIN, "ctl", ...args, "--endpoint", `http://${api}`);
+  const list = (type: string) => ctl("list", type, "-oyaml");
   const lab = new Deno.Command(Deno.execPath(), {
     args: [...MAIN, "lab", "--state", folder, "--api-bind", api],
     cwd: source,
@@ -42,8 +36,9 @@ async function record(source: string, folder: string): Promise<void> {
     const isReady = async () =>
       (await list("clusterstatuses").catch(() => "")).includes(" ready: true");
     await within(300_000, "the release's cluster is ready", isReady);
+    if (isLatest) await ctl("backup", "create");
     await Deno.mkdir(`${folder}/expected`);
-    for (const type of [...USER_TYPES, "clustermachines"]) {
+    for (const type of [...USER_TYPES, "clustermachines", ...isLatest ? ["riskpolicies"] : []]) {
       await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
     }
   } finally {
@@ -69,13 +64,16 @@ async function goForthAndBack(source: string, folder: string, stateKey: string):
   match(await run(source, Deno.execPath(), ...MAIN, ...lab), /machines/);
 }
 
-await releaseTest(RELEASE, async (source, t) => {
-  const folder = `${source}/kept`;
-  await record(source, folder);
-  const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
-  const key = Uint8Array.fromBase64(stateKey);
-  const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
-  await t.step("opens without loss", () => checkOpensWithoutLoss(stored));
-  await t.step("is upgraded by a server", () => checkServerStarts(stored));
-  await t.step("rolls back only by backup", () => goForthAndBack(source, folder, stateKey));
-});
+for (const release of [FIRST_RELEASE, LATEST_RELEASE]) {
+  await releaseTest(release, async (source, t) => {
+    const folder = `${source}/kept`;
+    await record(source, folder, release === LATEST_RELEASE);
+    const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
+    const key = Uint8Array.fromBase64(stateKey);
+    const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
+    await t.step("opens without loss", () => checkOpensWithoutLoss(stored));
+    await t.step("is upgraded by a server", () => checkServerStarts(stored));
+    if (release !== FIRST_RELEASE) return;
+    await t.step("rolls back only by backup", () => goForthAndBack(source, folder, stateKey));
+  });
+}
