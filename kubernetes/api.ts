@@ -75,7 +75,11 @@ export interface KubernetesApi
     query: NodeQuery,
     options?: CallOptions & { readonly maxAgeMs?: number },
   ): Promise<NodeEvidence>;
-  listNodes(target: KubernetesTarget, options?: CallOptions): Promise<readonly KubernetesNode[]>;
+  /** With a name, only that Node is transferred. */
+  listNodes(
+    target: KubernetesTarget,
+    options?: CallOptions & { readonly name?: string },
+  ): Promise<readonly KubernetesNode[]>;
   /** The objects of a collection, such as `/apis/apps/v1/deployments`. Throws `notFound`. */
   list(target: KubernetesTarget, path: string, options?: CallOptions): Promise<readonly Tree[]>;
   /**
@@ -120,8 +124,12 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
   return {
     health: (target, options) => checkReadiness(caller, target, options),
     readNodeEvidence: (target, query, options) => readNodeEvidence(caller, target, query, options),
-    listNodes: async (target, options) =>
-      (await listObjects(caller, target, "/api/v1/nodes?", options)).objects.map(readNode),
+    listNodes: async (target, { name, ...options } = {}) => {
+      const query = name ? `fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}&` : "";
+      return (await listObjects(caller, target, `/api/v1/nodes?${query}`, options)).objects.map(
+        readNode,
+      );
+    },
     list: async (target, path, options) =>
       (await listObjects(caller, target, `${path}${path.includes("?") ? "&" : "?"}`, options))
         .objects,

@@ -97,7 +97,7 @@ export async function readCordon(
 ): Promise<Cordon> {
   if (node === undefined || node.isShared || !isDrained) return "kept";
   try {
-    const nodes = await kubernetes.listNodes(node.cluster, { signal });
+    const nodes = await kubernetes.listNodes(node.cluster, { signal, name: node.name });
     const found = nodes.find(({ name }) => name === node.name);
     return found && (hadNoNode || !found.isUnschedulable) ? "lifted" : "kept";
   } catch (error) {
