@@ -187,7 +187,7 @@ function permissionErrors(type: ResourceType): string[] {
     "is written by a role below Operator": !satisfies(write, "Operator"),
     "is written by a role that cannot read it": !satisfies(write, read),
     "holds a secret, and is read by a role below Operator or by every provider":
-      type.access !== "hidden" && isSecret &&
+      type.access !== "hidden" && type.writer !== "nobody" && isSecret &&
       (!satisfies(read, "Operator") || provider?.by === "all"),
     "is written by providers, but is not writable": isWrittenByProviders &&
       typeof type.access !== "object",
