@@ -16,6 +16,7 @@ import { formatError } from "../base/errors.ts";
 import { VERSION } from "../base/version.ts";
 import { LINK_NAMES } from "../cli/roles.ts";
 import { compile, probe } from "./compile.ts";
+import { pointerFiles } from "./moved_pages.ts";
 import { runTool } from "./release/tool.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
@@ -68,6 +69,7 @@ export async function layOutFiles(root: string, built?: string): Promise<void> {
     const content = await Deno.readFile(join(ROOT, "docs", document));
     await put(root, `usr/share/doc/batuta/${document}`, content);
   }
+  for (const [name, text] of pointerFiles()) await put(root, `usr/share/doc/batuta/${name}`, text);
 }
 
 /** Lays out the main package below a folder. */

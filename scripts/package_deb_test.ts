@@ -8,7 +8,7 @@ import { listFiles, ROOT } from "./tree.ts";
 Deno.test("every systemd unit keeps restarting after failures, except for an invalid configuration", () => {
   const units = listFiles().filter((file) => /^scripts\/.*\.service$/.test(file));
   assert.ok(units.includes("scripts/deb/batuta.service"));
-  for (const file of [...units, "docs/install/packages.md"]) {
+  for (const file of [...units, "docs/examples/batuta.service"]) {
     const sections = Deno.readTextFileSync(join(ROOT, file)).split(/^(?=\[\w+\]$)/m);
     // systemd ignores a setting in the wrong section.
     const settingsOf = (name: string) =>
@@ -25,7 +25,11 @@ Deno.test("every systemd unit keeps restarting after failures, except for an inv
 
 Deno.test("the server's units have its runtime settings, so that its code cache stays valid", () => {
   for (
-    const file of ["scripts/deb/batuta.service", "scripts/deb/postinst", "docs/install/packages.md"]
+    const file of [
+      "scripts/deb/batuta.service",
+      "scripts/deb/postinst",
+      "docs/examples/batuta.service",
+    ]
   ) {
     const text = Deno.readTextFileSync(join(ROOT, file));
     for (const [name, value] of Object.entries(SERVER_ENVIRONMENT)) {

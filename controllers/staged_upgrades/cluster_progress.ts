@@ -39,11 +39,16 @@ export interface Facts {
 
 /** How long a problem must last before the cluster counts as failed, in ms. */
 const GRACE_MS = {
-  /** Image pulls and pre-checks are retried every 30 seconds. */
+  /**
+   * A cluster fails a staged upgrade if a step reports an error for this long. Image pulls and
+   * pre-checks are retried every 30 seconds.
+   *
+   * @limit Rollouts
+   */
   error: 60_000,
-  /** Longer than a reboot. */
+  /** The same if the cluster is not ready. That is longer than a reboot. @limit Rollouts */
   notReady: 5 * 60_000,
-  /** A check may wait for storage to rebalance. */
+  /** The same if a health check fails. It may wait for storage to rebalance. @limit Rollouts */
   checkFailed: 30 * 60_000,
   /** A DaemonSet is updated on one node at a time. */
   rollout: 30 * 60_000,

@@ -65,8 +65,8 @@ export function renderAnnotations(): string {
   return page("Labels and annotations", "resources/labels.ts", [
     "## User settings",
     "You set these keys in the `metadata` of a resource. A key that only marks a resource has an\n" +
-    'empty value (`""`). [Autoscaling](../clusters/autoscaling.md) and\n' +
-    "[exposed services](../clusters/exposed-services.md) have further annotations of their own.",
+    'empty value (`""`). [Autoscaling](../machines/providers.md#autoscaling) and\n' +
+    "[exposed services](../clusters/networking.md#exposed-services) have further annotations of their own.",
     section("setting"),
     "## Status",
     "The server sets these keys. You can read them, and use the labels in selectors and\n" +

@@ -5,7 +5,8 @@
  *
  * The comment of a constant or property publishes it with the tag "limit" and a topic; its first
  * sentence becomes the row. The tag "limits" and a topic in a module's comment publish every
- * constant of that module with its whole comment. A name that ends in "ms" or "bytes" gives the unit.
+ * constant of that module with its whole comment. A name that ends in "ms" or "bytes" gives the unit,
+ * also to the properties of an object.
  *
  * @module
  */
@@ -33,7 +34,7 @@ const TOPICS = [
 ];
 
 const DECLARATION =
-  /(\/\*\*(?:(?!\*\/)[\s\S])*\*\/)\n *(?:(?:export )?const (\w+) = (.+);|(\w+): (.+),)/g;
+  /(\/\*\*(?:(?!\*\/)[\s\S])*\*\/)\n *(?:(?:export )?const \w+ = (.+);|(\w+): (.+),)/g;
 
 type Units = readonly (readonly [size: number, name: string])[];
 
@@ -56,7 +57,7 @@ function evaluate(expression: string, source: string): number {
 }
 
 function format(name: string, value: number): string {
-  const units = /(?:_MS|Ms)$/.test(name) ? TIME : /bytes$/i.test(name) ? SIZE : undefined;
+  const units = /(?:_MS|Ms)\b/.test(name) ? TIME : /bytes\b/i.test(name) ? SIZE : undefined;
   if (units === undefined) return value.toLocaleString("en-US");
   const [size, unit] = units.find(([size]) => value % size === 0) ??
     [1, units === TIME ? "millisecond" : "bytes"];
@@ -78,9 +79,10 @@ export function findLimits(source: string): Limit[] {
     if (topic === undefined) return [];
     if (!TOPICS.includes(topic)) throw new Error(`"${topic}" is not one of: ${TOPICS.join(", ")}`);
     if (tag !== null) unused--;
-    const name = match[2] ?? match[4] ?? "";
+    const constant = source.slice(0, match.index + match[0].length).match(/const \w+/g)?.at(-1);
+    const name = `${constant} ${match[3] ?? ""}`;
     // An object has alternatives, which its comment explains.
-    const value = (match[3] ?? match[5] ?? "").replace(/[{}]|\w+:/g, "").split(",")
+    const value = (match[2] ?? match[4] ?? "").replace(/[{}]|\w+:/g, "").split(",")
       .map((expression) => format(name, evaluate(expression, source))).join(" or ");
     return [{ topic, description: tag?.[1] ?? text, value }];
   });

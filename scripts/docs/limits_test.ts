@@ -19,11 +19,16 @@ const LIMITS = {
   fileBytes: 4 << 20,
   /** Files. @limit Server */
   files: 10_000,
+};
+const GRACE_MS = {
+  /** An error. @limit Server */
+  error: 60_000,
 };`;
   deepStrictEqual(findLimits(source), [
     { topic: "Access", description: "Lifetime of a login.", value: "8 hours" },
     { topic: "Server", description: "One file.", value: "4 MiB" },
     { topic: "Server", description: "Files.", value: "10,000" },
+    { topic: "Server", description: "An error.", value: "1 minute" },
   ]);
 });
 

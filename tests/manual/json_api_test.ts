@@ -20,7 +20,9 @@ import { within } from "../support/server_process.ts";
 const BLOCKS = readPages().find(({ file }) => file === "docs/operate/json-api.md")?.blocks ?? [];
 
 function examplesIn(language: string): string {
-  return BLOCKS.filter((block) => block.language === language).map(({ text }) => text).join("\n");
+  return BLOCKS.filter((block) => block.language === language && block.mark === "api").map((
+    { text },
+  ) => text).join("\n");
 }
 
 /** Checks against the schemas from which the client's types are made, which are the strictest. */

@@ -42,14 +42,24 @@ Deno.test("every page of the manual is reachable from its index", () => {
   deepStrictEqual(unreachable.filter((file) => file.startsWith("docs/")), []);
 });
 
+Deno.test("every page is within two links of the README", () => {
+  const next = (file: string): string[] => {
+    const page = PAGES.get(file);
+    return page === undefined ? [] : links(page).map(({ target }) => target);
+  };
+  const near = new Set(next("README.md").flatMap((file) => [file, ...next(file)]));
+  const pages = [...PAGES.keys()].filter((file) => file.startsWith("docs/"));
+  deepStrictEqual(pages.filter((file) => !near.has(file)), []);
+});
+
 Deno.test("common search terms appear in a heading of the right page, and in the index", () => {
   const expected = {
     "CA": "clusters/ca-rotation.md",
-    "rollback": "clusters/upgrade-talos.md",
+    "rollback": "clusters/upgrade.md",
     "air-gapped": "install/air-gapped.md",
     "high availability": "install/high-availability.md",
     "SSO": "access/users-and-sso.md",
-    "PodDisruptionBudget": "clusters/drains.md",
+    "PodDisruptionBudget": "clusters/safety.md",
     "troubleshooting": "operate/troubleshooting.md",
   };
   for (const [term, file] of Object.entries(expected)) {

@@ -16,7 +16,7 @@ import { openTerminal, type Started, type Terminal } from "../support/terminal.t
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { freeTcpPort, freeUdpPort } from "../support/ports.ts";
 import { JOIN_TOKEN, TALOS_VERSION, within } from "../support/server_process.ts";
-import { readExample, replaceTexts } from "../support/manual_pages.ts";
+import { readExample, readExampleFile, replaceTexts } from "../support/manual_pages.ts";
 
 const PAGE = "docs/install/high-availability.md";
 const PROGRAM = Deno.env.get("BATUTA_TEST_PROGRAM") || "batuta";
@@ -119,7 +119,7 @@ async function startLoadBalancer({ cleanup, home, terminal, ports, hosts }: Site
   const active = { "/etc/nginx/batuta-active.conf": `${home}/active.conf` };
   const nginx = `nginx -e stderr -c ${home}/nginx.conf`;
   const udp = hosts.map(({ address, udpPort }) => `UDP${address} 127.0.0.1:${udpPort};`).join(" ");
-  const config = replaceTexts(readExample(PAGE, "stream {"), {
+  const config = replaceTexts(readExampleFile("failover/nginx.conf"), {
     ...active,
     "pid /run/nginx.pid;": `pid ${home}/nginx.pid; daemon off;`,
     "listen 8443": `listen 127.0.0.1:${ports.api}`,
@@ -129,7 +129,7 @@ async function startLoadBalancer({ cleanup, home, terminal, ports, hosts }: Site
     "proxy_pass $batuta:$server_port": "proxy_pass $target",
     "stream {": `stream { map $protocol$batuta $target { ${udp} default $batuta:$server_port; }`,
   });
-  const script = replaceTexts(readExample(PAGE, "while sleep"), {
+  const script = replaceTexts(readExampleFile("failover/follow-active.sh"), {
     ...active,
     "192.0.2.11 192.0.2.12": hosts.map(({ address }) => address).join(" "),
     "batuta.example.org:8443": `127.0.0.1:${ports.api}`,

@@ -19,7 +19,7 @@ import {
   isReady,
   startTestMachine,
 } from "../support/emulated_cluster.ts";
-import { readExample, replaceTexts } from "../support/manual_pages.ts";
+import { readExampleFile, replaceTexts } from "../support/manual_pages.ts";
 import { BATUTA } from "../support/program.ts";
 import { type ServerProcess, startServerProcess, within } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
@@ -103,7 +103,7 @@ async function main([one, two]: readonly string[]): Promise<void> {
   const { start } = openTerminal(home, { BATUTA_STATE_KEY: stateKey });
   const serve = (host: string): Started =>
     cleanup.use(start(`ip netns exec ${host} ${BATUTA.join(" ")} serve --config ${configPath}`));
-  const example = readExample("docs/install/high-availability.md", "vrrp_instance");
+  const example = readExampleFile("failover/keepalived.conf");
   Deno.writeTextFileSync(`${home}/keepalived.conf`, replaceTexts(example, { eth0: "out" }));
   for (const host of [one, two]) {
     const files = `-f ${home}/keepalived.conf -p ${home}/${host}.pid -r ${home}/${host}.vrrp.pid`;

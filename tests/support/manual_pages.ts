@@ -2,7 +2,8 @@
 
 /** Reads the manual's pages and splits them into prose and code blocks. @module */
 
-import { listFiles, readFiles } from "../../scripts/tree.ts";
+import { join } from "node:path";
+import { listFiles, readFiles, ROOT } from "../../scripts/tree.ts";
 
 /** A fenced code block. */
 export interface Block {
@@ -77,6 +78,11 @@ export function readExample(file: string, part: string): string {
   const block = blocks.find(({ text }) => text.includes(part));
   if (block === undefined) throw new Error(`${file} has no example with "${part}"`);
   return block.text;
+}
+
+/** The text of a file in `docs/examples/`. */
+export function readExampleFile(name: string): string {
+  return Deno.readTextFileSync(join(ROOT, "docs/examples", name));
 }
 
 /** Adapts an example to a test. Throws if the example lacks one of the texts. */

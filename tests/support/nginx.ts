@@ -15,7 +15,7 @@ import { freeTcpPort } from "./ports.ts";
 import { TALOS_VERSION, within } from "./server_process.ts";
 import { openTerminal } from "./terminal.ts";
 
-const PAGE = new URL("../../docs/install/reverse-proxy.md", import.meta.url);
+const EXAMPLE = new URL("../../docs/examples/reverse-proxy/nginx.conf", import.meta.url);
 
 /** Starts nginx. `replacements` maps texts of the manual's example to those of the test. */
 function startNginx(
@@ -23,7 +23,7 @@ function startNginx(
   home: string,
   replacements: Readonly<Record<string, string>>,
 ): void {
-  let servers = /```nginx\n([^]*?)```/.exec(Deno.readTextFileSync(PAGE))?.[1] ?? "";
+  let servers = Deno.readTextFileSync(EXAMPLE);
   for (const [text, replacement] of Object.entries(replacements)) {
     ok(servers.includes(text), text);
     servers = servers.replaceAll(text, replacement);

@@ -51,7 +51,7 @@ export function keyPlan(name: string, ttl: string, role?: string): Plan {
         <>
           <Notice tone="changing" title="Copy the key now: it is shown only once">
             Set these environment variables for the program that uses the key.{" "}
-            <HelpLink to="access/service-accounts#use-the-account" />
+            <HelpLink to="access/service-accounts" />
           </Notice>
           <Code label="Key" text={environment} />
         </>

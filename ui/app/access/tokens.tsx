@@ -96,7 +96,7 @@ export function Tokens() {
       what="tokens"
       needs="Admin"
       empty={
-        <Empty icon="key" help="access/tokens" title="No token yet">
+        <Empty icon="key" help="access/service-accounts#bearer-tokens" title="No token yet">
           A bearer token lets curl or a script call the API as a service account.
         </Empty>
       }

@@ -118,7 +118,7 @@ export function JoinTokens({ tokens }: { tokens: readonly TokenStatus[] }) {
   return (
     <Card
       title="Join tokens"
-      help="machines/join-tokens"
+      help="machines/boot-media#join-tokens"
       flush
       summary="Anyone with a join token can add machines."
       actions={[{

@@ -150,7 +150,11 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
     ["Waiting", named(formatList(waiting)) || "none"],
   ] as const;
   return (
-    <Card title="Disruption budget" actions={actions} help="clusters/drains">
+    <Card
+      title="Disruption budget"
+      actions={actions}
+      help="clusters/safety#drains-and-poddisruptionbudgets"
+    >
       <Load of={remote} what="the disruption budget">{() => <Facts items={facts} />}</Load>
       {dialog === "budget" && cluster && (
         <BudgetDialog

@@ -99,7 +99,7 @@ export function RepairCard({ id }: { readonly id: string }) {
   ];
   const off = <p className="muted">Off. A machine that stays not ready is left as it is.</p>;
   return (
-    <Card title="Auto-repair" actions={actions} help="clusters/auto-repair">
+    <Card title="Auto-repair" actions={actions} help="clusters/safety#auto-repair">
       <Load of={remote} what="the repair rule">
         {() => rule ? <Facts items={factsOf(rule)} /> : off}
       </Load>

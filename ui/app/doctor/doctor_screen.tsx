@@ -96,7 +96,7 @@ export function DoctorScreen() {
   return (
     <Page
       title="Doctor"
-      help="operate/doctor"
+      help="operate/troubleshooting#audit-a-server"
       summary={all && `${count(all.length, "finding")}, ${formatNumber(serious)} serious`}
       actions={[{
         label: "Check again",

@@ -93,7 +93,7 @@ export function NewClusterScreen() {
       summary="Enter a name and choose a control plane. Everything else is optional."
       crumbs={[{ label: "Clusters", to: "/clusters" }]}
       actions={actions}
-      help="clusters/create#in-the-web-interface"
+      help="clusters/create"
     >
       <Load of={remote} what="versions" empty={none}>
         {() => (

@@ -41,7 +41,11 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
       annotations: url.trim() ? { ...others, [SETTINGS.endpoint.key]: url.trim() } : others,
     }));
   return (
-    <Card title="Network" summary="hard to change later" help="clusters/create#use-another-cni">
+    <Card
+      title="Network"
+      summary="hard to change later"
+      help="clusters/create#settings-for-the-first-configuration"
+    >
       {overriding.length > 0 && (
         <Notice title="Config patches override these fields">
           <Text value={`Network settings are also in: ${formatList(overriding)}.`} />
@@ -51,8 +55,7 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
         label="CNI"
         options={CNIS}
         value={network.hasOwnCni ? "none" : "flannel"}
-        onChange={(name) =>
-          edit({ hasOwnCni: name === "none", disablesProxy: false })}
+        onChange={(name) => edit({ hasOwnCni: name === "none", disablesProxy: false })}
         hint={network.hasOwnCni &&
           "Add the CNI as a manifest, or install it with Helm later."}
       />
@@ -68,8 +71,7 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
           label="Pod CIDRs"
           placeholder={DEFAULT_SUBNETS.podSubnets.join()}
           value={network.podSubnets}
-          onChange={(podSubnets) =>
-            edit({ podSubnets })}
+          onChange={(podSubnets) => edit({ podSubnets })}
           error={errors.pods}
           hint="For dual stack, add an IPv6 CIDR."
         />
@@ -77,8 +79,7 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
           label="Service CIDRs"
           placeholder={DEFAULT_SUBNETS.serviceSubnets.join()}
           value={network.serviceSubnets}
-          onChange={(serviceSubnets) =>
-            edit({ serviceSubnets })}
+          onChange={(serviceSubnets) => edit({ serviceSubnets })}
           error={errors.services}
         />
       </div>
@@ -141,7 +142,7 @@ export function ExtensionsCard({ talos, ...props }: DraftProps & { readonly talo
   const [isOpen, setOpen] = useState(false);
   const [chosen = [], onType] = [extensionsOf(draft), typing(props, "extensions")];
   return (
-    <Card title="System extensions" help="machines/extensions">
+    <Card title="System extensions" help="machines/installation#system-extensions">
       <TextField
         label="Extensions"
         placeholder="siderolabs/iscsi-tools, siderolabs/intel-ucode"

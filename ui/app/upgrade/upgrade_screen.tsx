@@ -206,7 +206,7 @@ function Versions({ cluster, wanted, setTalos, setKubernetes }: VersionsProps) {
       .filter((version) => whyNoKubernetesStep(spec.kubernetesVersion, version) === undefined) ??
       [];
   return (
-    <Card title="Versions" summary="Talos is upgraded first" help="clusters/upgrade-talos">
+    <Card title="Versions" summary="Talos is upgraded first" help="clusters/upgrade">
       <Form
         submit="Preview"
         needs={clusterOperatorRole(id)}

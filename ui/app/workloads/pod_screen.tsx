@@ -109,7 +109,7 @@ export function PodScreen({ params }: { readonly params: readonly string[] }) {
         { label: "Pods", to: path`/clusters/${cluster}?tab=workloads&namespace=${namespace}` },
       ]}
       summary={found.value && summaryOf(namespace, found.value)}
-      help="operate/web-interface#read-pods-logs-and-events"
+      help="operate/web-interface#usage-and-logs"
     >
       <LoadAsUser
         of={{ ...found, status }}

@@ -162,7 +162,7 @@ export function BrowsingPage(
               <Empty
                 title="No machine matches"
                 icon="search"
-                help="reference/web-interface#filters"
+                help="operate/web-interface#filters"
                 action={{ label: "Clear the filter", run: () => setQuery("") }}
               >
                 Try a part of a name, an address or a serial number, or cluster:prod, site=north,
