@@ -55,7 +55,7 @@ import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upg
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../talos/observed.ts";
-import { type BudgetFacts, type Claim, isGoverned } from "./budget_plan.ts";
+import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
@@ -99,7 +99,7 @@ type Status = Resource<typeof ClusterMachineStatus>;
 /** The maximum length of a Job's output in a reason, in characters. */
 const MAX_OUTPUT_LENGTH = 256;
 
-/** Reads the claims of these disruptions, and the machines that are down. */
+/** Reads the candidates of these disruptions, and the machines that are down. */
 export async function gatherBudgetFacts(
   ports: BudgetPorts,
   cluster: Resource<typeof Cluster>,
@@ -112,7 +112,7 @@ export async function gatherBudgetFacts(
   const { healthChecks, failureDomain } = settingsOf(cluster.metadata);
   const facts: BudgetFacts = {
     current: inputs.current?.spec,
-    claims: await listClaims(cluster, inputs, reader, nowMs),
+    candidates: await listCandidates(cluster, inputs, reader, nowMs),
     down: [],
     excused: [],
     domains: failureDomain === undefined ? undefined : new Map(),
@@ -127,11 +127,11 @@ export async function gatherBudgetFacts(
     objectChecks: healthChecks === undefined ? undefined : "due",
     nowMs,
   };
-  const mayWait = (claim: Claim): boolean =>
-    claim.step < Step.READY &&
-    (claim.isControlPlane || isGoverned(claim, facts) ||
-      Boolean(claim.drainBlocker ?? claim.leaving));
-  if (!facts.claims.some(mayWait)) return facts;
+  const mayWait = (candidate: Candidate): boolean =>
+    candidate.step < Step.READY &&
+    (candidate.isControlPlane || isGoverned(candidate, facts) ||
+      Boolean(candidate.drainBlocker ?? candidate.leaving));
+  if (!facts.candidates.some(mayWait)) return facts;
 
   const statuses = await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: id } });
   const [down, excused]: [Status[], Status[]] = [[], []];
@@ -145,7 +145,9 @@ export async function gatherBudgetFacts(
   excused.push(
     ...statuses.filter(({ metadata: { id, labels }, spec }) =>
       spec.isRemoved && !(LABEL_CONNECTED in labels) &&
-      facts.claims.some((claim) => claim.machine === id && claim.isBroken && !claim.hasStarted)
+      facts.candidates.some((candidate) =>
+        candidate.machine === id && candidate.isBroken && !candidate.hasStarted
+      )
     ),
   );
   // A machine that has joined with a bad configuration needs its fix too.
@@ -155,7 +157,10 @@ export async function gatherBudgetFacts(
   const wanted = await findSlotRequests(id, inputs, unready, reader);
   return {
     ...facts,
-    claims: facts.claims.map((claim) => ({ ...claim, slotWantedBy: wanted.get(claim.machine) })),
+    candidates: facts.candidates.map((candidate) => ({
+      ...candidate,
+      slotWantedBy: wanted.get(candidate.machine),
+    })),
     down: down.map(({ metadata }) => metadata.id),
     excused: excused.map(({ metadata }) => metadata.id),
     domains: failureDomain === undefined
@@ -172,21 +177,21 @@ function isDown({ metadata: { annotations }, spec }: Status): boolean {
   return isAway && !spec.isRemoved && ANNOTATION_WAS_READY in annotations;
 }
 
-async function listClaims(
+async function listCandidates(
   cluster: Resource<typeof Cluster>,
   { disruptions, policy, checks, upgrade }: Inputs,
   reader: Reader,
   nowMs: number,
-): Promise<Claim[]> {
+): Promise<Candidate[]> {
   const budget = disruptionBudgetOf(settingsOf(cluster.metadata), policy, checks.length > 0);
-  const claims: Claim[] = [];
+  const candidates: Candidate[] = [];
   for (const { metadata, spec } of disruptions) {
     const { id, labels } = metadata;
     const { purpose, step, isBroken, hasStarted } = spec;
     const set = await reader.find(MachineSet, labels[LABEL_MACHINE_SET] ?? "");
     const limit = purpose === Purpose.REMOVAL && set?.metadata.phase === "running" &&
       parallelismOf(set.spec.deleteStrategy, set.spec.deleteStrategyConfig);
-    claims.push({
+    candidates.push({
       machine: id,
       disruption: spec.id,
       purpose,
@@ -202,7 +207,7 @@ async function listClaims(
       skipsJobs: purpose === Purpose.UPGRADE && isReverting(cluster.spec.talosVersion, upgrade),
     });
   }
-  return claims;
+  return candidates;
 }
 
 function findDrainBlocker({ step, reason, reasonCode }: MachineDisruptionSpec): Reason | undefined {
@@ -217,14 +222,14 @@ async function findSlotRequests(
   { current, disruptions }: Inputs,
   unready: readonly Status[],
   reader: Reader,
-): Promise<Map<string, Claim["slotWantedBy"]>> {
+): Promise<Map<string, Candidate["slotWantedBy"]>> {
   const waiting = new Set(current?.spec.waits.map(({ machine }) => machine));
   const bySet = Map.groupBy(
     disruptions.filter(({ metadata, spec }) => waiting.has(metadata.id) || findDrainBlocker(spec)),
     ({ metadata }) => metadata.labels[LABEL_MACHINE_SET] ?? "",
   );
   const repairs = (await reader.find(ClusterRepairStatus, cluster))?.spec.cases ?? [];
-  const wanted = new Map<string, Claim["slotWantedBy"]>();
+  const wanted = new Map<string, Candidate["slotWantedBy"]>();
   for (const [set, waiters] of bySet) {
     const slots = (await reader.find(MachineSetSlots, set))?.spec.slots ?? [];
     const labels = { [LABEL_MACHINE_SET]: set };
@@ -232,7 +237,7 @@ async function findSlotRequests(
     const patched = configs.filter(({ spec }) => spec.slotRequest).map(({ metadata }) =>
       metadata.id
     );
-    let by: Claim["slotWantedBy"] = patched.length > 0 ? "patch" : undefined;
+    let by: Candidate["slotWantedBy"] = patched.length > 0 ? "patch" : undefined;
     const desired = await reader.list(ClusterMachineConfig, { labels });
     if (listRebootFreeRequests(configs, desired).length > 0) by = "fix";
     for (const { metadata: { id, labels } } of unready) {

@@ -53,7 +53,7 @@ const CHANGES = {
   deleted: (w, id) => w.edit(MachineSetNode, id, LEAVING),
   removed: (w, id) => w.put(ClusterMachineStatus, id, { isRemoved: true }),
   connected: (w, id) => w.edit(ClusterMachineStatus, id, { labels: { [LABEL_CONNECTED]: "" } }),
-  claims: (w, id) => w.put(MachineDisruption, id, { step: Step.READY }),
+  candidates: (w, id) => w.put(MachineDisruption, id, { step: Step.READY }),
   broken: (w, id) => w.put(MachineDisruption, id, { step: Step.READY, isBroken: true }),
   otherBroken: (w) => w.put(MachineDisruption, "b", { step: Step.READY, isBroken: true }),
   started: (w, id) => w.put(MachineDisruption, id, { hasStarted: true }),
@@ -102,7 +102,7 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
     [["down", "broken"], "down"],
     [["down", "removed"], ""],
     [["removed", "broken"], "excused"],
-    [["removed", "claims", "otherBroken"], ""],
+    [["removed", "candidates", "otherBroken"], ""],
     [["removed", "broken", "connected"], ""],
     [["removed", "broken", "started"], ""],
   ] as const;
@@ -116,7 +116,7 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
   }
 });
 
-Deno.test("the other machines are read whenever they could make a claim wait", async () => {
+Deno.test("the other machines are read whenever they could make a candidate wait", async () => {
   const cases = [
     ["w", {}, SERIAL, true],
     ["w", { step: Step.READY }, SERIAL, false],
@@ -126,11 +126,11 @@ Deno.test("the other machines are read whenever they could make a claim wait", a
     ["w", { step: Step.INSPECT, reasonCode: "DrainBlockedByPDB" }, {}, true],
     ["w", { reasonCode: "DrainBlockedByPDB" }, {}, false],
   ] as const;
-  for (const [index, [id, claim, annotations, isRead]] of cases.entries()) {
+  for (const [index, [id, candidate, annotations, isRead]] of cases.entries()) {
     const world = createWorld();
     CHANGES.down(world, "x");
     world.put(MachineSet, "s", ROLLING);
-    world.put(MachineDisruption, id, claim);
+    world.put(MachineDisruption, id, candidate);
     deepStrictEqual((await gather(world, annotations)).down, isRead ? ["x"] : [], `case ${index}`);
   }
 });
@@ -154,39 +154,39 @@ Deno.test("a rollout slot is wanted for a fix only by a machine of the set that 
   for (const [id, changes, expected] of cases) {
     const world = worldWith(id, changes);
     world.put(MachineDisruption, "c", {});
-    const { claims } = await gather(world);
+    const { candidates } = await gather(world);
     deepStrictEqual(
-      claims.map(({ slotWantedBy }) => slotWantedBy),
+      candidates.map(({ slotWantedBy }) => slotWantedBy),
       [expected, undefined],
       `${changes}`,
     );
   }
 });
 
-Deno.test("a claim has the delete strategy of a removal, and skips the Jobs only for a rollback", async () => {
+Deno.test("a candidate has the delete strategy of a removal, and skips the Jobs only for a rollback", async () => {
   const world = worldWith();
   world.put(MachineSet, "s", ROLLING);
-  const claim = async (purpose: Purpose, step = Step.QUEUED) => {
+  const candidate = async (purpose: Purpose, step = Step.QUEUED) => {
     world.put(MachineDisruption, "w", { purpose, step });
-    const [first] = (await gather(world, {})).claims;
+    const [first] = (await gather(world, {})).candidates;
     return [first?.leaving?.limit, first?.skipsJobs, first?.holds?.pause !== undefined];
   };
-  deepStrictEqual(await claim(Purpose.UPGRADE), [undefined, false, false]);
+  deepStrictEqual(await candidate(Purpose.UPGRADE), [undefined, false, false]);
   world.put(TalosUpgradeStatus, "c", {
     lastUpgradeVersion: "1.12.0",
     currentUpgradeVersion: "1.13.0",
   });
   world.put(ClusterMaintenance, "c", { pause: {} });
-  deepStrictEqual(await claim(Purpose.UPGRADE), [undefined, true, true]);
-  deepStrictEqual(await claim(Purpose.REMOVAL, Step.DRAIN), [2, false, false]);
+  deepStrictEqual(await candidate(Purpose.UPGRADE), [undefined, true, true]);
+  deepStrictEqual(await candidate(Purpose.REMOVAL, Step.DRAIN), [2, false, false]);
   world.edit(MachineSet, "s", LEAVING);
-  deepStrictEqual(await claim(Purpose.REMOVAL), [undefined, false, true]);
+  deepStrictEqual(await candidate(Purpose.REMOVAL), [undefined, false, true]);
 });
 
 Deno.test("each health check Job has its own result, and limits the budget to one machine", async () => {
   const world = worldWith();
   const without = await gather(world, {});
-  deepStrictEqual([without.claims[0]?.limit, without.objectChecks, without.domains], [
+  deepStrictEqual([without.candidates[0]?.limit, without.objectChecks, without.domains], [
     Infinity,
     undefined,
     undefined,
@@ -202,12 +202,12 @@ Deno.test("each health check Job has its own result, and limits the budget to on
     world.put(KubernetesHealthCheckStatus, name, result);
   }
   world.edit(KubernetesHealthCheck, "d", LEAVING);
-  const { jobs, claims } = await gather(world, {});
+  const { jobs, candidates } = await gather(world, {});
   deepStrictEqual(jobs.map(({ isPassed, failure }) => [isPassed, failure]), [[true, ""], [
     false,
     "degraded",
   ], [false, "no image"]]);
-  strictEqual(claims[0]?.limit, 1);
+  strictEqual(candidates[0]?.limit, 1);
   strictEqual(
     (await gather(world, { [SETTINGS.healthChecks.key]: "longhorn" })).objectChecks,
     "due",

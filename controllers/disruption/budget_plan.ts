@@ -32,7 +32,7 @@ import { applies, asGuarded, findRefusal } from "./guards.ts";
 import type { Holds } from "./holds.ts";
 
 /** A machine that has a MachineDisruption. */
-export interface Claim {
+export interface Candidate {
   readonly machine: string;
   readonly disruption: string;
   readonly purpose: Purpose;
@@ -67,7 +67,7 @@ export interface JobResult {
 /** The inputs of the decision. */
 export interface BudgetFacts {
   readonly current: ClusterDisruptionsSpec | undefined;
-  readonly claims: readonly Claim[];
+  readonly candidates: readonly Candidate[];
   /** The machines that were ready once and are not now. */
   readonly down: readonly string[];
   /** The machines that are down, and locked or removed. The user continues without them. */
@@ -91,16 +91,17 @@ export interface BudgetDecision {
 /** Ends the grants of machines that are back, and makes the new ones that the budget allows. */
 export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const { current, nowMs } = facts;
-  const claims = new Map(facts.claims.map((claim) => [claim.machine, claim]));
+  const candidates = new Map(facts.candidates.map((candidate) => [candidate.machine, candidate]));
   const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (grant) => {
-    const claim = claims.get(grant.machine);
-    const isHeld = claim?.disruption === grant.disruption &&
-      (claim.step !== Step.UNCORDON || nowMs - claim.sinceMs < SKIPPED_MS);
+    const candidate = candidates.get(grant.machine);
+    const isHeld = candidate?.disruption === grant.disruption &&
+      (candidate.step !== Step.UNCORDON || nowMs - candidate.sinceMs < SKIPPED_MS);
     return isHeld ? "kept" : "ended";
   });
   const grants = new Map(kept.map((grant) => {
-    const { purpose = grant.purpose, step = Step.QUEUED, isBroken } = claims.get(grant.machine) ??
-      {};
+    const { purpose = grant.purpose, step = Step.QUEUED, isBroken } =
+      candidates.get(grant.machine) ??
+        {};
     // A machine that has recovered waits for the budget, so its grant must not block other machines.
     const wasBroken = grant.wasBroken && (isBroken === true || step >= Step.READY);
     return [grant.machine, { ...grant, wasBroken, ...step !== Step.QUEUED && { purpose } }];
@@ -110,29 +111,35 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const suspect = ended.at(-1)?.machine ??
     (nowMs < instantMs(current?.lastMachineUntil) ? current?.lastMachine : undefined);
 
-  const waits: { claim: Claim; reason: Reason }[] = [];
+  const waits: { candidate: Candidate; reason: Reason }[] = [];
   const checked: (Reason | undefined)[] = [];
   let runsJobs = false;
-  for (const claim of facts.claims.filter(({ step }) => step < Step.READY).sort(byTurn)) {
-    const grant = grants.get(claim.machine);
-    const isAdmitted = claim.hasStarted || admits(grant, claim.purpose);
-    const guarded = asGuarded(claim);
-    let reason = (isAdmitted ? undefined : findRefusal(guarded, claim.holds ?? {})) ??
-      whyOverBudget(claim, { ...facts, grants, claimOf: claims });
+  for (const candidate of facts.candidates.filter(({ step }) => step < Step.READY).sort(byTurn)) {
+    const grant = grants.get(candidate.machine);
+    const isAdmitted = candidate.hasStarted || admits(grant, candidate.purpose);
+    const guarded = asGuarded(candidate);
+    let reason = (isAdmitted ? undefined : findRefusal(guarded, candidate.holds ?? {})) ??
+      whyOverBudget(candidate, { ...facts, grants, candidateOf: candidates });
     if (reason === undefined && !isAdmitted && hasChecks(facts) && applies("jobs", guarded)) {
       // The drain under an earlier grant may fail these checks. The wipe checks the data instead.
       const ofObjects = !grant && applies("checks", guarded)
-        ? whyObjectsFail(claim, facts)
+        ? whyObjectsFail(candidate, facts)
         : undefined;
-      runsJobs ||= ofObjects === undefined && !claim.skipsJobs;
-      reason = ofObjects ?? whyJobsFail(claim, round, facts);
+      runsJobs ||= ofObjects === undefined && !candidate.skipsJobs;
+      reason = ofObjects ?? whyJobsFail(candidate, round, facts);
       checked.push(reason);
-      const isFix = claim.purpose === Purpose.CONFIG || claim.purpose === Purpose.UPGRADE;
-      if (isFix && claim.machine === suspect && reason?.severity === "blocked") reason = undefined;
+      const isFix = candidate.purpose === Purpose.CONFIG || candidate.purpose === Purpose.UPGRADE;
+      if (isFix && candidate.machine === suspect && reason?.severity === "blocked") {
+        reason = undefined;
+      }
     }
-    if (claim.slotWantedBy === "fix" && mayYield(claim, nowMs)) reason ??= claim.drainBlocker;
-    if (reason !== undefined) waits.push({ claim, reason });
-    else if (!admits(grant, claim.purpose)) grants.set(claim.machine, grantFor(claim, nowMs));
+    if (candidate.slotWantedBy === "fix" && mayYield(candidate, nowMs)) {
+      reason ??= candidate.drainBlocker;
+    }
+    if (reason !== undefined) waits.push({ candidate, reason });
+    else if (!admits(grant, candidate.purpose)) {
+      grants.set(candidate.machine, grantFor(candidate, nowMs));
+    }
   }
 
   const isExhausted = waits.some(({ reason }) =>
@@ -140,16 +147,16 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   );
   const spec = create(ClusterDisruptionsSpecSchema, {
     grants: [...grants.values()],
-    waits: waits.map(({ claim, reason }, place) => {
+    waits: waits.map(({ candidate, reason }, place) => {
       const { message, code } = isFarBack(place, reason.code)
         ? DisruptionReason.WaitingForDisruptionBudget()
         : reason;
-      const { machine } = claim;
+      const { machine } = candidate;
       return {
         machine,
         reason: message,
         reasonCode: code,
-        mustYield: mustYield(claim, reason, nowMs),
+        mustYield: mustYield(candidate, reason, nowMs),
       };
     }),
     unavailable: isExhausted ? facts.down.filter((machine) => !grants.has(machine)) : [],
@@ -174,12 +181,12 @@ export function isFarBack(place: number, reasonCode: string): boolean {
   return place >= 3 && OF_TURN.includes(reasonCode);
 }
 
-function byTurn(a: Claim, b: Claim): number {
+function byTurn(a: Candidate, b: Candidate): number {
   return Number(b.hasStarted) - Number(a.hasStarted) || Number(b.isBroken) - Number(a.isBroken) ||
     a.sinceMs - b.sinceMs;
 }
 
-function grantFor({ machine, disruption, purpose, isBroken }: Claim, nowMs: number) {
+function grantFor({ machine, disruption, purpose, isBroken }: Candidate, nowMs: number) {
   const since = timestampFromMs(nowMs);
   return create(DisruptionGrantSchema, {
     machine,
@@ -200,45 +207,47 @@ export function admits(grant: DisruptionGrant | undefined, purpose: Purpose): bo
 }
 
 /** Whether anything but the machine's own set can make it wait. */
-export function isGoverned({ limit }: Pick<Claim, "limit">, facts: BudgetFacts): boolean {
+export function isGoverned({ limit }: Pick<Candidate, "limit">, facts: BudgetFacts): boolean {
   return limit !== Infinity || facts.domains !== undefined || hasChecks(facts);
 }
 
 interface Ledger extends BudgetFacts {
   readonly grants: ReadonlyMap<string, DisruptionGrant>;
-  readonly claimOf: ReadonlyMap<string, Claim>;
+  readonly candidateOf: ReadonlyMap<string, Candidate>;
 }
 
-/** Why the only claim, which has its grant, no longer fits the budget. */
+/** Why the only candidate, which has its grant, no longer fits the budget. */
 export function findBudgetRefusal(facts: BudgetFacts): Reason | undefined {
-  const [claim] = facts.claims;
+  const [candidate] = facts.candidates;
   const grants = new Map(facts.current?.grants.map((grant) => [grant.machine, grant]));
-  return claim && whyOverBudget(claim, { ...facts, grants, claimOf: new Map() });
+  return candidate && whyOverBudget(candidate, { ...facts, grants, candidateOf: new Map() });
 }
 
-function whyOverBudget(claim: Claim, ledger: Ledger): Reason | undefined {
-  const { grants, claimOf, down, excused } = ledger;
+function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined {
+  const { grants, candidateOf, down, excused } = ledger;
   const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
-  const isLimited = isGoverned(claim, ledger);
-  if (claim.hasStarted || !isLimited && !claim.isControlPlane && !claim.leaving) return undefined;
-  const isOther = (machine: string) => machine !== claim.machine && !excused.includes(machine);
+  const isLimited = isGoverned(candidate, ledger);
+  if (candidate.hasStarted || !isLimited && !candidate.isControlPlane && !candidate.leaving) {
+    return undefined;
+  }
+  const isOther = (machine: string) => machine !== candidate.machine && !excused.includes(machine);
   const others = [...grants.values()].filter(({ machine }) => isOther(machine));
-  const isGranted = grants.has(claim.machine);
-  if (!applies("budget", asGuarded(claim))) {
-    return isGranted ? undefined : whyNotItsTurn(claim, others, ledger);
+  const isGranted = grants.has(candidate.machine);
+  if (!applies("budget", asGuarded(candidate))) {
+    return isGranted ? undefined : whyNotItsTurn(candidate, others, ledger);
   }
   if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
   if (!isGranted) {
     // Disconnected machines leave their set's queue together, and may all come back.
-    const { set, limit = Infinity } = claim.leaving ?? {};
+    const { set, limit = Infinity } = candidate.leaving ?? {};
     const leaving = others.map(({ machine }) => machine).filter((id) =>
-      claimOf.get(id)?.leaving?.set === set
+      candidateOf.get(id)?.leaving?.set === set
     );
     if (leaving.length >= limit) return WaitingForDisruptionBudget(leaving);
     // The quorum checks do not see a control plane that has a grant and has not gone down yet.
-    const plane = claim.isControlPlane &&
+    const plane = candidate.isControlPlane &&
       others.find(({ machine, purpose }) =>
-        claimOf.get(machine)?.isControlPlane && !down.includes(machine) &&
+        candidateOf.get(machine)?.isControlPlane && !down.includes(machine) &&
         (isLimited || purpose === Purpose.REBOOT)
       );
     if (plane) {
@@ -253,23 +262,29 @@ function whyOverBudget(claim: Claim, ledger: Ledger): Reason | undefined {
   };
   const unavailable = [...new Set([...others.map(({ machine }) => machine), ...down])]
     .filter(isOther);
-  if (fits(claim, unavailable, ledger)) return undefined;
+  if (fits(candidate, unavailable, ledger)) return undefined;
   // A machine with a grant stops for a machine that has failed, and for earlier grants: its own may
   // date from a time when it was broken, or their machines were locked.
   const order = [...grants.keys()];
-  const earlier = order.slice(0, order.indexOf(claim.machine)).filter(isOther);
+  const earlier = order.slice(0, order.indexOf(candidate.machine)).filter(isOther);
   const hasFailed = (machine: string) => grants.get(machine)?.wasBroken ?? true;
-  if (isGranted && !unavailable.some(hasFailed) && fits(claim, earlier, ledger)) return undefined;
+  if (isGranted && !unavailable.some(hasFailed) && fits(candidate, earlier, ledger)) {
+    return undefined;
+  }
   const lasting = unavailable.filter((machine) => !isInProgress(machine));
-  return fits(claim, lasting, ledger)
+  return fits(candidate, lasting, ledger)
     ? WaitingForDisruptionBudget(unavailable.filter(isInProgress))
     : DisruptionBudgetExhausted(lasting);
 }
 
 /** A machine without a failure domain shares it with no other. */
-function fits(claim: Claim, unavailable: readonly string[], { domains }: BudgetFacts): boolean {
-  const own = domains?.get(claim.machine);
-  return unavailable.length < claim.limit &&
+function fits(
+  candidate: Candidate,
+  unavailable: readonly string[],
+  { domains }: BudgetFacts,
+): boolean {
+  const own = domains?.get(candidate.machine);
+  return unavailable.length < candidate.limit &&
     (domains === undefined || unavailable.every((other) => own && domains.get(other) === own));
 }
 
@@ -278,54 +293,58 @@ function fits(claim: Claim, unavailable: readonly string[], { domains }: BudgetF
  * wait for a drain, which their own failure may block. The quorum can depend on a control plane's fix.
  */
 function whyNotItsTurn(
-  claim: Claim,
+  candidate: Candidate,
   others: readonly DisruptionGrant[],
   ledger: Ledger,
 ): Reason | undefined {
   const busy = others.filter(({ machine, since, wasBroken }) => {
-    const { step = Step.QUEUED, sinceMs = 0 } = ledger.claimOf.get(machine) ?? {};
+    const { step = Step.QUEUED, sinceMs = 0 } = ledger.candidateOf.get(machine) ?? {};
     const elapsedMs = ledger.nowMs - Math.max(sinceMs, instantMs(since));
     return (step >= Step.READY || wasBroken) && elapsedMs < AWAY_MS;
   }).map(({ machine }) => machine);
-  return claim.isControlPlane || fits(claim, busy, ledger)
+  return candidate.isControlPlane || fits(candidate, busy, ledger)
     ? undefined
     : DisruptionReason.WaitingForDisruptionBudget(busy);
 }
 
-function checkFailed({ purpose }: Claim, message: string): Reason {
+function checkFailed({ purpose }: Candidate, message: string): Reason {
   return purpose === Purpose.UPGRADE
     ? UpgradeReason.UpgradeCheckFailed(message)
     : DisruptionReason.HealthCheckFailed(message);
 }
 
-function whyObjectsFail(claim: Claim, { objectChecks }: BudgetFacts): Reason | undefined {
+function whyObjectsFail(candidate: Candidate, { objectChecks }: BudgetFacts): Reason | undefined {
   if (objectChecks === undefined || objectChecks === "passed") return undefined;
   return objectChecks === "due"
     ? DisruptionReason.WaitingForHealthChecks("the health checks are running")
-    : checkFailed(claim, objectChecks.failure);
+    : checkFailed(candidate, objectChecks.failure);
 }
 
-function whyJobsFail(claim: Claim, round: string, { jobs }: BudgetFacts): Reason | undefined {
-  const open = jobs.filter((job) => !claim.skipsJobs && !(job.round === round && job.isPassed))
+function whyJobsFail(
+  candidate: Candidate,
+  round: string,
+  { jobs }: BudgetFacts,
+): Reason | undefined {
+  const open = jobs.filter((job) => !candidate.skipsJobs && !(job.round === round && job.isPassed))
     .map((job) => ({ name: job.name, failure: job.round === round ? job.failure : "" }));
   if (open.length === 0) return undefined;
   const message = open.map(({ name, failure }) =>
     `health check "${name}" ${failure === "" ? "is running" : `fails: ${failure}`}`
   ).join("; ");
   return open.some(({ failure }) => failure !== "")
-    ? checkFailed(claim, message)
+    ? checkFailed(candidate, message)
     : DisruptionReason.WaitingForHealthChecks(message);
 }
 
-function mayYield({ purpose, sinceMs }: Claim, nowMs: number): boolean {
+function mayYield({ purpose, sinceMs }: Candidate, nowMs: number): boolean {
   return (purpose === Purpose.UPGRADE || purpose === Purpose.CONFIG) && nowMs - sinceMs >= YIELD_MS;
 }
 
-function mustYield(claim: Claim, reason: Reason, nowMs: number): boolean {
-  const { purpose, slotWantedBy, holds = {} } = claim;
+function mustYield(candidate: Candidate, reason: Reason, nowMs: number): boolean {
+  const { purpose, slotWantedBy, holds = {} } = candidate;
   const isWanted = slotWantedBy === "fix" ||
     slotWantedBy === "patch" && purpose === Purpose.UPGRADE && reason.severity === "blocked";
-  return mayYield(claim, nowMs) && (isWanted || Object.values(holds).includes(reason));
+  return mayYield(candidate, nowMs) && (isWanted || Object.values(holds).includes(reason));
 }
 
 function rememberSuspect(

@@ -54,7 +54,7 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
     },
     plan: ({ metadata: { id } }, { facts }): Plan<typeof ClusterDisruptions> => {
       const { spec } = decideGrants(facts);
-      if (facts.claims.length === 0 && spec.lastMachine === "") {
+      if (facts.candidates.length === 0 && spec.lastMachine === "") {
         return { kind: "destroy", reason: "no machine is taken down" };
       }
       const retryAfterMs = spec.waits.length > 0 ? POLL_MS : 20 * POLL_MS;

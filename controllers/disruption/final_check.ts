@@ -42,7 +42,7 @@ import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../hea
 import { listConnected, type SurveyPort, trySurveyEtcd } from "../etcd/survey.ts";
 import type { HealthPorts } from "../health/gate.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { findDisruptionWait, listActiveSlots } from "./clearance.ts";
+import { findDisruptionWait, listActiveSlots } from "./tickets.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { BlockedError } from "../../cosi/plan.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";

@@ -57,7 +57,7 @@ import { TARGET } from "../talos/target.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import { type Admission, withProbes } from "../verification/admission.ts";
 import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
-import { DEMAND_INPUTS, findNeededDrain, listDemands } from "./demands.ts";
+import { findNeededDrain, listPendingOperations, OPERATION_INPUTS } from "./pending_operations.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { enter, planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import { AWAY_MS } from "./timers.ts";
@@ -94,7 +94,7 @@ const DETAILS = {
 };
 
 const INPUTS = {
-  ...DEMAND_INPUTS,
+  ...OPERATION_INPUTS,
   details: unread(group(DETAILS)),
   health: HEALTH_SOURCES,
   finalCheck: FINAL_CHECK_SOURCES,
@@ -130,7 +130,7 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
       const { id } = machine.metadata;
       if (reboots.get(id) !== inputs.boot) reboots.delete(id);
       const isIdle = inputs.current === undefined && inputs.request === undefined &&
-        listDemands(machine, inputs).length === 0;
+        listPendingOperations(machine, inputs).length === 0;
       return {
         found: isIdle
           ? undefined
@@ -166,11 +166,11 @@ async function gatherFacts(
   const { live, isObserved, settings, policy, hasChecks } = details;
   const found = await findMachineNode(machine, reader);
   const node = found?.isShared ? undefined : found;
-  const demands = listDemands(machine, inputs);
-  const purpose = demands[0]?.purpose ?? Purpose.UNSPECIFIED;
+  const operations = listPendingOperations(machine, inputs);
+  const purpose = operations[0]?.purpose ?? Purpose.UNSPECIFIED;
   // No fix reaches an unreachable machine, so its Lease matters only to a removal.
   const needsEvidence = live
-    ? demands.length > 0
+    ? operations.length > 0
     : purpose === Purpose.REMOVAL && !inputs.isConnected;
   const evidence = needsEvidence
     ? await readConditionEvidence(ports, machine, reader, signal)
@@ -187,7 +187,7 @@ async function gatherFacts(
     hasNode: node !== undefined,
     hasChecks,
     evidence: isObserved ? evidence : undefined,
-    cordon: await readCordon(ports.kubernetes, node, findNeededDrain(demands, inputs), signal),
+    cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
     reader,
   };

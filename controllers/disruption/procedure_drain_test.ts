@@ -20,7 +20,7 @@ import {
   MachineDisruption,
 } from "../../resources/maintenance/disruption.ts";
 import { liveStatus } from "../health/testing.ts";
-import { findNeededDrain } from "./demands.ts";
+import { findNeededDrain } from "./pending_operations.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,

@@ -10,13 +10,13 @@ import type {
 import type { Settings } from "../../resources/cluster/settings.ts";
 import type { GatedChange } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";
-import type { Demand, DemandFacts } from "./demands.ts";
+import type { OperationFacts, PendingOperation } from "./pending_operations.ts";
 import type { Cordon } from "./machine_node.ts";
 import type { ConditionEvidence } from "../health/condition.ts";
 import type { Holds } from "./holds.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
-export interface ProcedureFacts extends DemandFacts {
+export interface ProcedureFacts extends OperationFacts {
   readonly budget: ClusterDisruptionsSpec | undefined;
   readonly settings: Settings;
   readonly drainMode: NonNullable<Settings["drain"]>;
@@ -66,5 +66,5 @@ export interface Move {
 export interface Situation extends ProcedureFacts {
   readonly id: string;
   readonly record: MachineDisruptionSpec;
-  readonly demands: readonly Demand[];
+  readonly operations: readonly PendingOperation[];
 }

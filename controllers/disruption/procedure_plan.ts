@@ -30,7 +30,7 @@ import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
-import { type Demand, findRequest, listDemands } from "./demands.ts";
+import { findRequest, listPendingOperations, type PendingOperation } from "./pending_operations.ts";
 import { LOST_MS, NO_API_MS } from "./timers.ts";
 import { applies, asGuarded, findRefusal } from "./guards.ts";
 import { admits, isFarBack } from "./budget_plan.ts";
@@ -43,7 +43,7 @@ import type {
   ProcedureFacts,
   Situation,
 } from "./procedure_facts.ts";
-import { isNodeTicket } from "./clearance.ts";
+import { isNodeTicket } from "./tickets.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -75,8 +75,8 @@ export function planDisruption(
   if (request?.metadata.phase === "running" && findRequest(machine, facts) === undefined) {
     return write(machine, stored, { call: "deleteRequest", retryAfterMs: 0 });
   }
-  const demands = listDemands(machine, facts);
-  const [first] = demands;
+  const operations = listPendingOperations(machine, facts);
+  const [first] = operations;
   if (first === undefined) return planRelease(machine, stored, facts);
 
   const isOver = stored.step === Step.UNCORDON;
@@ -85,8 +85,8 @@ export function planDisruption(
     return planRelease(machine, stored, facts);
   }
   const begun = isOver ? enqueue(first.ticket, facts.nowMs) : {};
-  const record = { ...stored, ...begun, ...observe(stored, demands, facts) };
-  const isPending = demands.some(({ isSent }) => !isSent);
+  const record = { ...stored, ...begun, ...observe(stored, operations, facts) };
+  const isPending = operations.some(({ isSent }) => !isSent);
   // A locked machine goes back into service, so that its reboot does not keep the budget.
   if (
     facts.holds.lock && first.purpose === Purpose.REBOOT && isPending && record.step !== Step.QUEUED
@@ -108,7 +108,7 @@ export function planDisruption(
       retryAfterMs: 0,
     });
   }
-  const situation = { ...facts, id: machine.metadata.id, record, demands };
+  const situation = { ...facts, id: machine.metadata.id, record, operations };
   const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
   return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
     ? plan
@@ -135,16 +135,16 @@ function enqueue(ticket: string, nowMs: number): Changes {
 
 function observe(
   stored: MachineDisruptionSpec,
-  demands: readonly Demand[],
+  operations: readonly PendingOperation[],
   { evidence, nowMs }: ProcedureFacts,
 ): Changes {
   const isNew = stored.step === Step.UNCORDON;
   const condition = evidence && decideCondition(evidence, isNew ? {} : stored, nowMs);
   return {
-    purpose: demands[0]?.purpose ?? Purpose.UNSPECIFIED,
-    tickets: demands.map(({ ticket }) => ticket),
+    purpose: operations[0]?.purpose ?? Purpose.UNSPECIFIED,
+    tickets: operations.map(({ ticket }) => ticket),
     // An earlier release has started operations without a record.
-    hasStarted: demands.some(({ hasStarted, isSent }) =>
+    hasStarted: operations.some(({ hasStarted, isSent }) =>
       hasStarted && (isSent || isNew || stored.hasStarted)
     ),
     ...condition?.times,
@@ -169,7 +169,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
   [Step.INSPECT]: drain,
   [Step.DRAIN]: drain,
   [Step.READY]: (situation) => {
-    const { record, demands, current, cordon, nowMs } = situation;
+    const { record, operations, current, cordon, nowMs } = situation;
     if (cordon === "lifted") {
       return {
         changes: { ...enter(Step.INSPECT, nowMs), hasStarted: false },
@@ -179,9 +179,9 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     }
     // The earlier operation may have skipped the drain, and a user may have uncordoned the node.
     const added = record.purpose === Purpose.DRAIN && !record.isDrained
-      ? demands
-      : demands.filter(({ ticket }) => !current?.spec.tickets.includes(ticket));
-    return needsDrain({ ...situation, demands: added }) ? begin(situation) : reboot(situation);
+      ? operations
+      : operations.filter(({ ticket }) => !current?.spec.tickets.includes(ticket));
+    return needsDrain({ ...situation, operations: added }) ? begin(situation) : reboot(situation);
   },
   [Step.UNCORDON]: () => ({}),
 };
@@ -196,14 +196,14 @@ function findWait({ id, budget, holds, record }: Situation): Move | undefined {
   return waiting && { changes: { mustYield: wait?.mustYield ?? false }, waiting };
 }
 
-function needsDrain({ record, demands, drainMode, hasNode }: Situation): boolean {
+function needsDrain({ record, operations, drainMode, hasNode }: Situation): boolean {
   if (!hasNode || record.hasStarted) return false;
   // The pods of a broken machine may never terminate, so a requested drain follows its fix.
   const isFixFirst = record.isBroken && record.purpose !== Purpose.DRAIN;
-  const drains = ({ purpose }: Demand) =>
+  const drains = ({ purpose }: PendingOperation) =>
     applies("drain", asGuarded({ ...record, purpose })) &&
     !(isFixFirst && purpose === Purpose.DRAIN);
-  return demands.filter(drains).some(({ ticket, purpose }) =>
+  return operations.filter(drains).some(({ ticket, purpose }) =>
     purpose === Purpose.DRAIN ||
     drainMode !== "none" &&
       (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeTicket(ticket))
@@ -294,8 +294,8 @@ function endOfDrain(
 
 /** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
 function reboot(situation: Situation): Move {
-  const { record, demands, boot, upgrade, verdict, nowMs } = situation;
-  const { ticket } = demands.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
+  const { record, operations, boot, upgrade, verdict, nowMs } = situation;
+  const { ticket } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
   if (ticket === undefined) return {};
   const { RebootInProgress, RebootStalled } = DisruptionReason;
   const isReachable = situation.evidence?.live !== undefined;

@@ -22,7 +22,7 @@ import {
   type NodeMetadata,
   type Taint,
 } from "../../talos/config/node_metadata.ts";
-import { findDisruptionWait, nodeTicketOf } from "../disruption/clearance.ts";
+import { findDisruptionWait, nodeTicketOf } from "../disruption/tickets.ts";
 import { heldTaintRisk } from "../risk/held_taints.ts";
 import { type Acceptance, findRiskHold } from "../risk/risk.ts";
 

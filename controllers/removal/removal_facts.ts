@@ -41,8 +41,8 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { listActiveSlots, REMOVAL_TICKET } from "../disruption/clearance.ts";
-import { isRequestFor } from "../disruption/demands.ts";
+import { listActiveSlots, REMOVAL_TICKET } from "../disruption/tickets.ts";
+import { isRequestFor } from "../disruption/pending_operations.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { OTHER_TARGETS } from "../talos/target.ts";
 import {

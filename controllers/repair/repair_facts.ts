@@ -39,7 +39,7 @@ import {
 } from "../../resources/maintenance/cluster_repair_status.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
-import { repairTicketOf } from "../disruption/clearance.ts";
+import { repairTicketOf } from "../disruption/tickets.ts";
 import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";

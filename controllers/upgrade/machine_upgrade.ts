@@ -61,7 +61,7 @@ import { rememberedTalos } from "./earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
 import { type Image, isSameImage } from "./system_image.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
-import { machineOfTicket, ticketOf } from "./upgrade_facts.ts";
+import { admissionKeyOf, machineOfKey } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
 import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
@@ -70,7 +70,7 @@ import {
   type FinalCheckPorts,
   runFinalCheck,
 } from "../disruption/final_check.ts";
-import { upgradeTicketOf } from "../disruption/clearance.ts";
+import { upgradeTicketOf } from "../disruption/tickets.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -81,8 +81,8 @@ const INPUTS = {
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   rollout: partitioned(UpgradeRollout, LABEL_CLUSTER, (spec) => ({
     shared: spec?.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
-    own: [spec?.admitted ?? [], spec?.upNext ?? []].flatMap((tickets, list) =>
-      tickets.map((ticket) => [machineOfTicket(ticket), [list, ticket]] as const)
+    own: [spec?.admitted ?? [], spec?.upNext ?? []].flatMap((keys, list) =>
+      keys.map((key) => [machineOfKey(key), [list, key]] as const)
     ),
   })),
   schematic: one(SchematicConfiguration),
@@ -163,7 +163,7 @@ function gatedChange(
   const { step, failure, installed, target } = current.spec;
   const isGated = step === Step.RECOVER ||
     step === Step.NONE && failure !== "" && isSameImage(installed, target);
-  return isGated ? { ...slotState.slot, change: ticketOf(current) } : undefined;
+  return isGated ? { ...slotState.slot, change: admissionKeyOf(current) } : undefined;
 }
 
 async function gatherFacts(
@@ -218,8 +218,8 @@ async function gatherFacts(
       live?.stage === Stage.MACHINE_STAGE_REBOOTING ||
       inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
     hasNodeToken: inputs.nodeToken !== undefined,
-    isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
-    isUpNext: current !== undefined && upNext.includes(ticketOf(current)),
+    isAdmitted: current !== undefined && admitted.includes(admissionKeyOf(current)),
+    isUpNext: current !== undefined && upNext.includes(admissionKeyOf(current)),
     attempt: settings.upgradeAttempt ?? "",
     disruption: inputs.disruption?.spec,
     baselineWait: inputs.probes.baselineWait,

@@ -28,7 +28,7 @@ import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upg
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { listed } from "../cluster/listed.ts";
-import { ticketOf } from "./upgrade_facts.ts";
+import { admissionKeyOf } from "./upgrade_facts.ts";
 import { listFailed } from "./upgrade_order.ts";
 import { upgradeReason } from "./upgrade_reason.ts";
 
@@ -79,7 +79,7 @@ function planTalosUpgradeStatus(
   const error = describeMachines(failed);
   const { admitted, heldBy, heldByCode } = rollout?.spec ?? {};
   const active = pending.filter((machine) =>
-    machine.spec.step !== Step.NONE || admitted?.includes(ticketOf(machine))
+    machine.spec.step !== Step.NONE || admitted?.includes(admissionKeyOf(machine))
   );
   const isAllAway = pending.every(({ spec }) => spec.standing === UpgradeState.AWAY);
   const isChecking = heldByCode === UpgradeReason.UpgradeCheckFailed.code;

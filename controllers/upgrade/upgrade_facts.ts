@@ -134,12 +134,12 @@ export function isUp({ live }: UpgradeFacts): boolean {
   return live?.stage === Stage.MACHINE_STAGE_RUNNING || live?.stage === Stage.MACHINE_STAGE_BOOTING;
 }
 
-/** The ticket that allows a machine to start one upgrade to one version. */
-export function ticketOf({ metadata, spec }: Resource<typeof MachineUpgrade>): string {
+/** The key that allows a machine to start one upgrade to one version. */
+export function admissionKeyOf({ metadata, spec }: Resource<typeof MachineUpgrade>): string {
   return `${metadata.id}/${spec.rounds}/${spec.target?.version}`;
 }
 
-/** The ID of the machine that a ticket belongs to. */
-export function machineOfTicket(ticket: string): string {
-  return ticket.split("/").slice(0, -2).join("/");
+/** The ID of the machine that a key belongs to. */
+export function machineOfKey(key: string): string {
+  return key.split("/").slice(0, -2).join("/");
 }

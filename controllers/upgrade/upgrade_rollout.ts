@@ -44,7 +44,7 @@ import {
 } from "../rollout/cluster_recheck.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
-import { ticketOf } from "./upgrade_facts.ts";
+import { admissionKeyOf } from "./upgrade_facts.ts";
 import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.ts";
 
 const INPUTS = {
@@ -189,8 +189,8 @@ function planUpgradeRollout(
     kind: "write",
     spec: {
       machineSetsUpgradeQuota: Object.fromEntries(quotas),
-      admitted: admitted.map(ticketOf),
-      upNext: blocker ? [] : listUpNext({ ...facts, version: talosVersion }).map(ticketOf),
+      admitted: admitted.map(admissionKeyOf),
+      upNext: blocker ? [] : listUpNext({ ...facts, version: talosVersion }).map(admissionKeyOf),
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
     },

@@ -24,7 +24,7 @@ import {
   findYield,
   isReleased,
   upgradeTicketOf,
-} from "../disruption/clearance.ts";
+} from "../disruption/tickets.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
 import { isLocked } from "../rollout/slot_state.ts";

@@ -12,7 +12,7 @@ import {
   needsRebootByServer,
 } from "../../../talos/config/effects/settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { isNodeTicket } from "../../disruption/clearance.ts";
+import { isNodeTicket } from "../../disruption/tickets.ts";
 import { UNCHECKED } from "../../disruption/final_check.ts";
 import { clear, type Refusals } from "../../disruption/guards.ts";
 import type { ApplyAction } from "../config_facts.ts";

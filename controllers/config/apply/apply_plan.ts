@@ -35,7 +35,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { findDisruptionWait, isNodeTicket, nodeTicketOf } from "../../disruption/clearance.ts";
+import { findDisruptionWait, isNodeTicket, nodeTicketOf } from "../../disruption/tickets.ts";
 import { findChangeBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";

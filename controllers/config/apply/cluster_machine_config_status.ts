@@ -37,7 +37,7 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findDisruptionWait, findYield } from "../../disruption/clearance.ts";
+import { findDisruptionWait, findYield } from "../../disruption/tickets.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";

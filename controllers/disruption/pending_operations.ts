@@ -27,13 +27,13 @@ import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_statu
 import { DisruptionRequest, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { SET_SLOTS } from "../rollout/slot_state.ts";
 import { BOOT } from "../talos/target.ts";
-import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./clearance.ts";
+import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./tickets.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "./timers.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
 
-/** The inputs from which the demands follow. */
-export const DEMAND_INPUTS = {
+/** The inputs from which the operations follow. */
+export const OPERATION_INPUTS = {
   current: one(MachineDisruption),
   cluster: parent(Cluster, LABEL_CLUSTER),
   setNode: one(MachineSetNode),
@@ -48,10 +48,10 @@ export const DEMAND_INPUTS = {
 };
 
 /** The inputs, and the time. */
-export type DemandFacts = FactsOf<typeof DEMAND_INPUTS> & { readonly nowMs: number };
+export type OperationFacts = FactsOf<typeof OPERATION_INPUTS> & { readonly nowMs: number };
 
 /** An operation that wants the machine down. */
-export interface Demand {
+export interface PendingOperation {
   readonly purpose: Purpose;
   readonly ticket: string;
   /** It is past the point at which it could wait, so it only counts against the budget. */
@@ -62,8 +62,8 @@ export interface Demand {
 
 type Member = Resource<typeof ClusterMachine>;
 
-/** The demands on a machine. The first one decides how its drain ends. */
-export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
+/** The pending operations of a machine. The first one decides how its drain ends. */
+export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
   const repair = facts.slots?.spec.slots.find((slot) =>
@@ -91,14 +91,16 @@ export function listDemands(machine: Member, facts: DemandFacts): Demand[] {
 
 /** The stored drain, if a call still relies on it, or a requested drain has not met its Node yet. */
 export function findNeededDrain(
-  demands: readonly Demand[],
-  { current }: Pick<DemandFacts, "current">,
+  operations: readonly PendingOperation[],
+  { current }: Pick<OperationFacts, "current">,
 ): Partial<MachineDisruptionSpec> {
-  const lacksNode = demands[0]?.purpose === Purpose.DRAIN && current?.spec.hadNoNode;
-  return (lacksNode || demands.some(({ isSent }) => !isSent)) && current?.spec || {};
+  const lacksNode = operations[0]?.purpose === Purpose.DRAIN && current?.spec.hadNoNode;
+  return (lacksNode || operations.some(({ isSent }) => !isSent)) && current?.spec || {};
 }
 
-function ofRemoval({ config, current, forced, isConnected, nowMs }: DemandFacts): Demand[] {
+function ofRemoval(
+  { config, current, forced, isConnected, nowMs }: OperationFacts,
+): PendingOperation[] {
   const { step = RemovalStep.NONE, resetAt } = config?.spec.removal ?? {};
   const isResetting = resetAt !== undefined && nowMs - instantMs(resetAt) < AWAY_MS;
   const isSent = resetAt !== undefined || step > RemovalStep.RESET || forced !== undefined;
@@ -109,7 +111,7 @@ function ofRemoval({ config, current, forced, isConnected, nowMs }: DemandFacts)
 }
 
 /** A machine that is upgraded before it has joined its cluster serves nothing. */
-function ofUpgrade({ upgrade }: DemandFacts): Demand[] {
+function ofUpgrade({ upgrade }: OperationFacts): PendingOperation[] {
   if (upgrade?.spec.installed === undefined) return [];
   const { step } = upgrade.spec;
   if (step === UpgradeStep.NONE || step === UpgradeStep.RELEASE) return [];
@@ -131,7 +133,7 @@ export function isRequestFor(
 }
 
 /** The user's request, unless it has become obsolete and is to be deleted. */
-export function findRequest(machine: Member, facts: DemandFacts): DemandFacts["request"] {
+export function findRequest(machine: Member, facts: OperationFacts): OperationFacts["request"] {
   const { request, current, config, setNode, boot, nowMs } = facts;
   if (request === undefined || !isRequestFor(machine, request)) return undefined;
   const { metadata, spec } = request;

@@ -3,7 +3,7 @@
 /**
  * Tells an operation whether it may take its machine down.
  *
- * The operation stores its intent in its own status, where `demands.ts` finds it. It acts only while
+ * The operation stores its intent in its own status, where `pending_operations.ts` finds it. It acts only while
  * the machine's MachineDisruption is ready for its ticket. A ticket is never used again, so a record
  * that is about to be released cannot clear a later operation.
  *

@@ -6,7 +6,7 @@ import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disru
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./clearance.ts";
+import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./tickets.ts";
 import { clearRow } from "./guards.ts";
 import { createWorld } from "./testing_world.ts";
 
