@@ -20,6 +20,7 @@ import { refuseBoltFile } from "../config/bolt_file.ts";
 import type { Config } from "../config/parse_config.ts";
 import { readStateKeys } from "../config/state_key.ts";
 import { saveServerBackup, serverFolderOf } from "../services/backups/server_backup.ts";
+import { withDiskReserve } from "./etcd_reserve.ts";
 import { requireStateOfUsedServer } from "./missing_state.ts";
 import { type Image, openForUpgrade } from "./state_upgrade.ts";
 
@@ -135,7 +136,7 @@ async function openEtcd(
       ...waitReports(context, own.endpoint),
       onLost: fail,
     });
-    return closeAfter(store, own);
+    return closeAfter(withDiskReserve(store, dataDirectory), own);
   } catch (error) {
     await own.close();
     throw error;

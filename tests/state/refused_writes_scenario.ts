@@ -14,6 +14,7 @@ import { createWorld } from "../../lab/world.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { MachineService } from "../../proto/gen/talos/machine_pb.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -113,6 +114,26 @@ async function restartWithoutLease(): Promise<void> {
   site.remount("rw");
 }
 
+async function restart(): Promise<void> {
+  await server.end(random() < 0.5 ? "SIGKILL" : "SIGTERM");
+  await server.start();
+  // A shutdown frees the write-ahead log.
+  site.fillDisk();
+  await until("the server answers", async () => !!await findResource(state, Link, plane.uuid));
+  await site.fillStore();
+}
+
+async function rebootPlane(): Promise<void> {
+  await plane.powerOff();
+  plane.powerOn();
+  await until("the KMS has unlocked the disks", () => isUnlocked(plane));
+  await until("the Talos proxy answers", async () => {
+    const metadata = { context: CLUSTER, node: plane.uuid };
+    const { messages } = await createClient(MachineService, channel).version({}, { metadata });
+    return messages[0]?.version !== undefined;
+  });
+}
+
 async function run(): Promise<void> {
   await createClient(NotificationService, channel).add({
     name: "on-call",
@@ -153,14 +174,7 @@ async function run(): Promise<void> {
   let newMachine: EmulatedMachine | undefined;
   await inOutage(async () => {
     const logged = server.logLines.length;
-    if (kind === "sqlite") {
-      await server.end(random() < 0.5 ? "SIGKILL" : "SIGTERM");
-      await server.start();
-      // A shutdown frees the write-ahead log.
-      site.fillDisk();
-      await until("the server answers", async () => !!await findResource(state, Link, plane.uuid));
-      await site.fillStore();
-    }
+    if (kind === "sqlite") await restart();
     await until("calls in progress have ended", async () => {
       const waits = (await listResources(state, ControllerWait)).map(({ spec }) => spec);
       return waits.some(({ code }) => code === "StateNotWritable") &&
@@ -170,9 +184,12 @@ async function run(): Promise<void> {
     });
     const [calls, recoveries] = [changingCalls(), countRecoveries()];
     const { uuid } = newMachine = boot();
-    await plane.powerOff();
-    plane.powerOn();
-    await until("the KMS has unlocked the disks", () => isUnlocked(plane));
+    await rebootPlane();
+    await rebootPlane();
+    if (kind === "sqlite" && Number(seed) % 2 === 0) {
+      await restart();
+      await rebootPlane();
+    }
     await until("the Kubernetes proxy answers", async () => {
       const headers = { authorization: `Bearer ${user.token}` };
       const reply = await fetch(`${cluster.server}/api/v1/nodes`, { client, headers });

@@ -19,21 +19,35 @@ function run(program: string, ...args: string[]): string {
   return new TextDecoder().decode(stdout);
 }
 
-/** Starts the server with a store of this kind. */
-export async function startSite(cleanup: AsyncDisposableStack, kind: string) {
-  const disk = await Deno.makeTempDir();
-  run("mount", "-t", "tmpfs", "-o", "size=96m", "none", disk);
+function mountDisk(cleanup: AsyncDisposableStack, size: string): string {
+  const disk = Deno.makeTempDirSync();
+  run("mount", "-t", "tmpfs", "-o", `size=${size}`, "none", disk);
   cleanup.defer(() => {
     run("umount", "--lazy", disk);
     Deno.removeSync(disk);
   });
+  return disk;
+}
+
+function fill(disk: string, freeBytes = 0): void {
+  new Deno.Command("sh", { args: ["-c", 'cat /dev/zero >>"$0"', `${disk}/fill`] }).outputSync();
+  Deno.truncateSync(`${disk}/fill`, Deno.statSync(`${disk}/fill`).size - freeBytes);
+}
+
+/** Starts the server with a store of this kind; `child` is an etcd that the server starts. */
+export async function startSite(cleanup: AsyncDisposableStack, kind: string) {
+  const disk = mountDisk(cleanup, "96m");
+  const etcdDisk = kind === "child" ? mountDisk(cleanup, "256m") : undefined;
   const etcd = kind === "etcd"
     ? cleanup.use(await startEtcdCluster(1, "--quota-backend-bytes=12000000")).members[0]?.endpoint
     : undefined;
   const place = etcd ? `{endpoints: ["${etcd}"], leaseTtl: 15s}` : `{path: ${disk}/state}`;
   const server = cleanup.use(
     await startServerProcess({
-      store: () => `kind: ${kind}, ${kind}: ${place}`,
+      store: () =>
+        etcdDisk === undefined
+          ? `kind: ${kind}, ${kind}: ${place}`
+          : `kind: etcd, etcd: {child: {dataDirectory: ${etcdDisk}/etcd}}`,
       settings: {
         kms: { enabled: true },
         kubernetesProxy: { bindAddress: `127.0.0.1:${freeTcpPort()}` },
@@ -56,6 +70,7 @@ export async function startSite(cleanup: AsyncDisposableStack, kind: string) {
   };
   const freeDisk = (): void => Deno.removeSync(`${disk}/fill`);
   const freeStore = (): void => {
+    if (etcdDisk !== undefined) Deno.removeSync(`${etcdDisk}/fill`);
     if (etcd === undefined || etcdctl("alarm", "list") === "") return;
     const [{ Status }] = JSON.parse(etcdctl("endpoint", "status", "-w", "json"));
     etcdctl("compact", "--physical", `${Status.header.revision}`);
@@ -67,12 +82,10 @@ export async function startSite(cleanup: AsyncDisposableStack, kind: string) {
     acknowledged,
     write,
     /** Leaves this many bytes free on the disk. */
-    fillDisk(freeBytes = 0): void {
-      new Deno.Command("sh", { args: ["-c", 'cat /dev/zero >>"$0"', `${disk}/fill`] }).outputSync();
-      Deno.truncateSync(`${disk}/fill`, Deno.statSync(`${disk}/fill`).size - freeBytes);
-    },
+    fillDisk: (freeBytes = 0) => fill(disk, freeBytes),
     /** Uses up the space that the store has allocated, or its quota. */
     async fillStore(): Promise<void> {
+      if (etcdDisk !== undefined) fill(etcdDisk);
       for (const bytes of [150_000, 10_000, 0]) {
         while (await write(bytes) === undefined) {
           if (etcd && bytes > 0) {

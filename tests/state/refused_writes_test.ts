@@ -11,11 +11,11 @@ import { hasProgram } from "../support/lab_server.ts";
 const SCENARIO = fileURLToPath(new URL("./refused_writes_scenario.ts", import.meta.url));
 const canMount = hasProgram("unshare", "-rm", "true");
 
-for (const kind of WITH_FULL_TIER ? ["sqlite", "etcd", "kv"] : ["sqlite"]) {
+for (const kind of WITH_FULL_TIER ? ["sqlite", "etcd", "child", "kv"] : ["sqlite"]) {
   for (const seed of seeds(1, 4)) {
     Deno.test({
       name: `the server outlasts refused writes of ${kind}, seed ${seed} (needs a mount namespace)`,
-      ignore: !canMount || kind === "etcd" && !hasProgram("etcdctl", "version"),
+      ignore: !canMount || /etcd|child/.test(kind) && !hasProgram("etcdctl", "version"),
       async fn() {
         const args = ["-rm", Deno.execPath(), "run", "-A", "--no-check", SCENARIO, kind, `${seed}`];
         const { success, stderr } = await new Deno.Command("unshare", { args }).output();
