@@ -51,6 +51,7 @@ import {
 import type { UiSource } from "./ui/files.ts";
 import { Announcements } from "./view/announcement_feed.ts";
 import { deferring } from "../cosi/state/write_outage.ts";
+import { isDeferrable } from "../resources/deferrable.ts";
 import { watchDisks } from "./start/disk_space.ts";
 
 /** A running server. */
@@ -179,11 +180,13 @@ async function startParts(
   // Starts after the state, which holds the last confirmed time.
   const ntpPort = startNtp(context);
   const acme = startAcme(context, state);
-  const material = await seedState(deferring(state), context.offers ?? config, {
-    version: VERSION,
-    random: secureRandom,
-    joinUrls: await checkDroppedUrls(state, config, log),
-  });
+  const joinUrls = await checkDroppedUrls(state, config, log);
+  const seed = { version: VERSION, random: secureRandom, joinUrls };
+  const material = await untilStored(
+    context,
+    state,
+    () => seedState(deferring(state), context.offers ?? config, seed),
+  );
   await untilStored(context, state, () => keepRevocations(context, state));
   const gateway = early ?? await startGateway(context, apiPort, state, material.privateKey);
   const { audit, planes: kubernetes } = gateway;
@@ -242,6 +245,7 @@ async function startState(
 ): Promise<WatchedState & Pick<WatchedStore, "report"> & { readonly early: Gateway | undefined }> {
   const { config, log, cleanup, registry, fail } = context;
   const ephemeral = new Set(CATALOGUE.filter((type) => type.ephemeral).map(({ type }) => type));
+  const deferrable = new Set(CATALOGUE.filter(isDeferrable).map(({ type }) => type));
   const opened = await openStore(config, {
     ...context,
     onWait: (reason) => apiPort.setReason(reason ?? "starting"),
@@ -263,6 +267,7 @@ async function startState(
     early: { types: GATEWAY_TYPES, format: FORMAT, start },
     format: FORMAT,
     isEphemeral: (type) => ephemeral.has(type),
+    isDeferrable: (type) => deferrable.has(type),
     log,
     // Enough for two versions of the statuses of 10,000 machines, for three slow clients at once.
     backlogBytes: 128 << 20,

@@ -59,6 +59,7 @@ export interface CommitQueueOptions {
   readonly apply: (changes: readonly Change[]) => void;
   /** Called once when the store fails permanently. */
   readonly onFailure: (error: unknown) => void;
+  readonly isDeferrable: (type: string) => boolean;
 }
 
 /** Queues writes and acknowledges them when they are durable. */
@@ -96,7 +97,7 @@ export class CommitQueue {
         table,
         id,
         decide,
-        isDeferrable,
+        isDeferrable: isDeferrable && this.#options.isDeferrable(table.type),
         resolve(next) {
           table.writers--;
           resolve(next);

@@ -128,6 +128,7 @@ class Core implements StateCore {
       revision: image.revision,
       apply: (changes) => this.#apply(changes),
       onFailure: options.onFailure ?? (() => {}),
+      isDeferrable: options.isDeferrable ?? (() => true),
     });
   }
 

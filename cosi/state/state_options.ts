@@ -12,6 +12,8 @@ export interface StateOptions {
   readonly store: Store;
   /** Whether the resources of a type live in memory only. */
   readonly isEphemeral?: (type: string) => boolean;
+  /** Whether a writer may defer changes of a type (`write_outage.ts`); true by default. */
+  readonly isDeferrable?: (type: string) => boolean;
   readonly clock?: Clock;
   readonly log?: Logger;
   /** The limits of the event history of each kind. */

@@ -14,13 +14,7 @@ import { CodedError, codeOf, detailOf, formatError } from "../../base/errors.ts"
 import type { Logger } from "../../base/log.ts";
 import type { Epoch } from "./bookmark.ts";
 import type { State, Writability, WriteOptions } from "./state.ts";
-import {
-  BATCH_LIMITS,
-  extendStore,
-  type Store,
-  type StoreBatch,
-  type StoreChange,
-} from "./store.ts";
+import { extendStore, type Store, type StoreBatch, type StoreChange } from "./store.ts";
 
 /** The writability of a store that persists nothing. */
 export const ALWAYS_WRITABLE: Writability = {
@@ -70,7 +64,9 @@ export class WriteOutage implements Writability {
   readonly #closing = new AbortController();
   /** The last unsaved change of each resource, in the order of their revisions. */
   readonly #unsaved = new Map<string, StoreChange>();
-  #epochs: Pick<StoreBatch, "revision"> & { readonly epochs: readonly Epoch[] } | undefined;
+  #epochs: readonly Epoch[] = [];
+  #storedEpochs: "current" | "outdated" | "erased" = "current";
+  #storedRevision = 0;
   #revision = 0;
   #refusal: CodedError | undefined;
   #ended = Promise.withResolvers<void>();
@@ -101,6 +97,9 @@ export class WriteOutage implements Writability {
     try {
       if (this.#probe !== undefined) await this.#probe;
       this.#revision = batch.revision;
+      if (batch.epochs !== undefined) {
+        [this.#epochs, this.#storedRevision] = [batch.epochs, batch.revision];
+      }
       await this.#write(batch);
     } catch (error) {
       if (!batch.isDeferrable || !isWriteRefused(error)) throw error;
@@ -110,8 +109,8 @@ export class WriteOutage implements Writability {
     }
   }
 
-  #keep({ changes, epochs, revision }: StoreBatch): void {
-    if (epochs !== undefined) this.#epochs = { epochs, revision };
+  #keep({ changes, epochs }: StoreBatch): void {
+    if (epochs !== undefined) this.#storedEpochs = "outdated";
     for (const change of changes) {
       const key = keyOf(change);
       const { storedVersion } = this.#unsaved.get(key) ?? change;
@@ -125,6 +124,7 @@ export class WriteOutage implements Writability {
     try {
       if (this.#refusal !== undefined) await this.#flush();
       await this.#inner.commit(batch);
+      this.#storedRevision = batch.revision;
     } catch (error) {
       const code = codeOf(error);
       if (code === "resourceExhausted" || code === "unavailable") throw this.#refuse(code, error);
@@ -138,26 +138,27 @@ export class WriteOutage implements Writability {
     this.#ended = Promise.withResolvers();
   }
 
+  /**
+   * Stores the unsaved changes, in one transaction if the store allows that. Several transactions
+   * pass through states that no watcher has seen, so no bookmark is valid before the last one.
+   */
   async #flush(): Promise<void> {
-    if (this.#epochs !== undefined) await this.#inner.commit({ changes: [], ...this.#epochs });
-    this.#epochs = undefined;
-    const limits = this.#inner.batchLimits ?? BATCH_LIMITS;
-    while (this.#unsaved.size > 0) {
-      const changes: StoreChange[] = [];
-      let bytes = 0;
-      for (const change of this.#unsaved.values()) {
-        bytes += change.resource?.messageSize ?? 0;
-        if (changes.length > 0 && (changes.length === limits.changes || bytes > limits.bytes)) {
-          break;
-        }
-        changes.push(change);
+    while (this.#unsaved.size > 0 || this.#storedEpochs !== "current") {
+      const changes = firstBatchOf(this.#unsaved.values(), this.#inner.batchLimits);
+      const isLast = changes.length === this.#unsaved.size;
+      if (!isLast && this.#storedEpochs !== "erased") {
+        this.#storedEpochs = "outdated";
+        await this.#inner.commit({ changes: [], revision: this.#storedRevision, epochs: [] });
+        this.#storedEpochs = "erased";
       }
-      await this.#inner.commit({ changes, revision: changes.at(-1)?.revision ?? 0 }).catch(
-        (cause) => {
-          if (codeOf(cause) !== "invalidArgument") throw cause;
-          throw new CodedError("internal", "Cannot store a deferred change", { cause });
-        },
-      );
+      const revision = changes.at(-1)?.revision ?? this.#storedRevision;
+      const epochs = isLast && this.#storedEpochs !== "current" && { epochs: this.#epochs };
+      await this.#inner.commit({ changes, revision, ...epochs }).catch((cause) => {
+        if (codeOf(cause) !== "invalidArgument") throw cause;
+        throw new CodedError("internal", "Cannot store a deferred change", { cause });
+      });
+      this.#storedRevision = revision;
+      if (isLast) this.#storedEpochs = "current";
       for (const change of changes) this.#unsaved.delete(keyOf(change));
     }
   }
@@ -193,6 +194,18 @@ export class WriteOutage implements Writability {
     }
     await this.#inner.close();
   }
+}
+
+function firstBatchOf(all: Iterable<StoreChange>, limits: Store["batchLimits"]): StoreChange[] {
+  if (limits === undefined) return [...all];
+  const changes: StoreChange[] = [];
+  let bytes = 0;
+  for (const change of all) {
+    bytes += change.resource?.messageSize ?? 0;
+    if (changes.length > 0 && (changes.length === limits.changes || bytes > limits.bytes)) break;
+    changes.push(change);
+  }
+  return changes;
 }
 
 function keyOf({ ref: { namespace, type, id } }: StoreChange): string {

@@ -12,11 +12,11 @@ import { openSqliteStore } from "../store/sqlite/store.ts";
 import { createResource, peekResource, putResource } from "../typed.ts";
 import { changed, draft, KIND, ref } from "./conformance.ts";
 import { openState, type StateCore } from "./core.ts";
-import { extendStore } from "./store.ts";
+import { BATCH_LIMITS, extendStore } from "./store.ts";
 import { deferring, isWriteRefused } from "./write_outage.ts";
 
 /** A SQLite file whose commits fail with `code` while that is set. */
-async function createDisk(cleanup: AsyncDisposableStack) {
+async function createDisk(cleanup: AsyncDisposableStack, hasBatchLimits = true) {
   const directory = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(directory, { recursive: true }));
   const clock = {
@@ -25,15 +25,27 @@ async function createDisk(cleanup: AsyncDisposableStack) {
   };
   const disk = {
     code: undefined as ErrorCode | undefined,
+    /** The number of commits with changes that succeed before the disk is full again. */
+    room: Infinity,
+    undeferredType: "",
     failure: Promise.withResolvers<unknown>(),
     async open(format = FORMAT): Promise<StateCore> {
       const file = await openSqliteStore({ path: `${directory}/state` });
       const store = extendStore(file, {
-        batchLimits: { changes: 2, bytes: 1 << 20 },
-        commit: (batch) =>
-          disk.code ? Promise.reject(new CodedError(disk.code, "failed")) : file.commit(batch),
+        ...hasBatchLimits && { batchLimits: { changes: 2, bytes: 1 << 20 } },
+        async commit(batch) {
+          if (disk.code) throw new CodedError(disk.code, "failed");
+          await file.commit(batch);
+          if (batch.changes.length > 0 && --disk.room === 0) disk.code = "resourceExhausted";
+        },
       });
-      const state = await openState({ store, clock, format, onFailure: disk.failure.resolve });
+      const state = await openState({
+        store,
+        clock,
+        format,
+        isDeferrable: (type) => type !== disk.undeferredType,
+        onFailure: disk.failure.resolve,
+      });
       return cleanup.adopt(state, () => state.close());
     },
   };
@@ -73,6 +85,62 @@ Deno.test("deferred writes are visible at once, and stored without a further wri
   disk.code = undefined;
   deepStrictEqual(versions(await disk.open()), ["kept@2", "new@2"]);
 });
+
+Deno.test("a type that is not deferrable is refused to every writer", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const disk = await createDisk(cleanup);
+  disk.undeferredType = KIND.type;
+  const state = await disk.open();
+  const kept = await state.create(draft("kept"));
+  disk.code = "resourceExhausted";
+  const later = deferring(state);
+  await rejects(later.create(draft("new")), isWriteRefused);
+  await rejects(later.update(changed(kept)), isWriteRefused);
+  await rejects(later.teardown(ref("kept")), isWriteRefused);
+  await rejects(later.destroy(ref("kept")), isWriteRefused);
+  deepStrictEqual(versions(state), ["kept@1"]);
+});
+
+Deno.test("a store without batch limits gets all deferred changes or none", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const disk = await createDisk(cleanup, false);
+  const state = await disk.open();
+  disk.code = "resourceExhausted";
+  const ids = Array.from({ length: BATCH_LIMITS.changes + 1 }, (_, index) => `${index}`);
+  await Promise.all(ids.map((id) => deferring(state).create(draft(id))));
+  [disk.code, disk.room] = [undefined, 1];
+  await until(() => disk.room === 0);
+  await state.close();
+  disk.code = undefined;
+  strictEqual(versions(await disk.open()).length, ids.length);
+});
+
+for (const isInterrupted of [false, true]) {
+  const outcome = isInterrupted ? "refused if only a part is stored" : "valid once all are stored";
+  Deno.test(`a bookmark of deferred changes is ${outcome}`, async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const disk = await createDisk(cleanup);
+    const state = await disk.open();
+    disk.code = "resourceExhausted";
+    const first = await deferring(state).create(draft("a"));
+    for (const id of ["b", "c"]) await deferring(state).create(draft(id));
+    // The second change of "a" replaces the first, so "b" and "c" are stored without it.
+    if (isInterrupted) await deferring(state).update(changed(first));
+    const { signal } = cleanup.adopt(new AbortController(), (stop) => stop.abort());
+    const watch = await state.watchKind(KIND, { signal, tailEvents: 4 });
+    const { value: events } = await watch[Symbol.asyncIterator]().next();
+    const startFromBookmark = events[2].bookmark;
+    [disk.code, disk.room] = [undefined, isInterrupted ? 1 : Infinity];
+    await until(() => disk.room === 0 || state.writability.refusal() === undefined);
+    await state.close();
+    disk.code = undefined;
+    const next = await disk.open();
+    deepStrictEqual(versions(next), [...isInterrupted ? [] : ["a@1"], "b@1", "c@1"]);
+    const resume = async () => await next.watchKind(KIND, { signal, startFromBookmark });
+    if (isInterrupted) await rejects(resume, /start a new watch/);
+    else await resume();
+  });
+}
 
 Deno.test("a state opens on a full disk, unless it is new or needs an upgrade", async () => {
   await using cleanup = new AsyncDisposableStack();

@@ -4,8 +4,8 @@
  * Writes a backup of the server: all stored resources, the configuration, the files that it names,
  * and the state keys.
  *
- * The resources come from memory, where every change is already durable. So the backup is consistent
- * with any state store, reads no database, and needs no temporary file.
+ * The resources come from memory, as of one moment. So the backup is consistent with any state
+ * store, also one that refuses writes, reads no database, and needs no temporary file.
  *
  * @module
  */

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides which types may change in memory while the state store refuses writes. A crash loses such
+ * a change, so nothing outside the server may have relied on it.
+ *
+ * @module
+ */
+
+import type { ResourceType } from "../cosi/resource.ts";
+import { ClusterMachineConfig } from "./config/cluster_machine_config.ts";
+import { ClusterAffiliates } from "./kubernetes/cluster_affiliates.ts";
+import { MachineJoinConfig } from "./link/machine_join_config.ts";
+import { TALOS_CACHE_NAMESPACE } from "./namespaces.ts";
+import { NotificationAlert } from "./notifications/notification_alert.ts";
+import { NotificationMessage } from "./notifications/notification_message.ts";
+import { permissionsOf } from "./permissions.ts";
+import { ChangePage } from "./system/change_page.ts";
+import { TalosConfig } from "./talos/talos_config.ts";
+
+/** The hidden types that are not the only copy of a key. */
+const WITHOUT_OWN_KEYS: ReadonlySet<ResourceType> = new Set([
+  ChangePage,
+  ClusterAffiliates,
+  ClusterMachineConfig,
+  MachineJoinConfig,
+  NotificationAlert,
+  NotificationMessage,
+  TalosConfig,
+]);
+
+/**
+ * False for generated keys, and for the types by which an infrastructure provider creates, wipes
+ * and destroys machines.
+ */
+export function isDeferrable(type: ResourceType): boolean {
+  const { provider } = permissionsOf(type);
+  if (provider !== undefined && provider.by !== "all") return false;
+  return type.access !== "hidden" || type.namespace === TALOS_CACHE_NAMESPACE ||
+    WITHOUT_OWN_KEYS.has(type);
+}
