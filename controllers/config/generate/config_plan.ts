@@ -52,6 +52,7 @@ import { type SiteSettings, withSite } from "../../../talos/config/site.ts";
 import { completeConfig } from "./complete_config.ts";
 import { CONFIG_INPUTS, type ConfigFacts, hashAttempt, talosOfMachine } from "./config_inputs.ts";
 import { findKeptConfig, nextOrigin, staysRefused } from "./kept_config.ts";
+import { knownDriftOf } from "./known_drift.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
@@ -153,8 +154,12 @@ function planWrite(
       const error = facts.current?.spec.generationError.replace(NOW_VALID, "") + NOW_VALID;
       return { ...keepLastValid(facts.current, error, undefined, attempt), labels };
     }
-    const valid = validConfig(machine, facts, text, disk);
-    return { ...valid, spec: { ...valid.spec, origin: nextOrigin(facts, isOutdated) } };
+    const spec = validSpec(machine, facts, text, disk);
+    const origin = {
+      ...nextOrigin(facts, isOutdated),
+      knownDriftSha256: knownDriftOf(facts, spec),
+    };
+    return { kind: "write", labels, spec: { ...spec, origin } };
   } catch (error) {
     // An invalid config patch is a result to report, not a failure of this controller.
     if (codeOf(error) !== "invalidArgument") throw error;
@@ -166,24 +171,20 @@ function planWrite(
 const NOW_VALID = "; this version of the server accepts the patches, and applies them after " +
   "the next edit of one of them";
 
-function validConfig(
+function validSpec(
   machine: Resource<typeof ClusterMachine>,
   { secrets, version }: Pick<Sources, "secrets" | "version">,
   text: string,
   disk: string,
-): Write<typeof ClusterMachineConfig> {
+) {
   return {
-    kind: "write",
-    labels: machine.metadata.labels,
-    spec: {
-      rotationStep: secrets.spec.rotationStep,
-      components: machine.spec.components,
-      hostname: configFacts(parseDocuments(text)).hostname,
-      data: new TextEncoder().encode(text),
-      withoutComments: true,
-      grubUseUkiCmdline: since(parseContract(version.spec.version), 12),
-      installDisk: disk,
-    },
+    rotationStep: secrets.spec.rotationStep,
+    components: machine.spec.components,
+    hostname: configFacts(parseDocuments(text)).hostname,
+    data: new TextEncoder().encode(text),
+    withoutComments: true,
+    grubUseUkiCmdline: since(parseContract(version.spec.version), 12),
+    installDisk: disk,
   };
 }
 

@@ -5,6 +5,7 @@
 import { ok } from "node:assert/strict";
 import type { Resource } from "../../../cosi/resource.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
@@ -20,6 +21,7 @@ import { TalosConfig } from "../../../resources/talos/talos_config.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";
+import { storedPair } from "../../rotation/steps.ts";
 import { type ConfigFacts, planClusterMachineConfig } from "./config_plan.ts";
 
 /** The secrets of the cluster. */
@@ -33,7 +35,24 @@ export interface MemberInputs extends Partial<ConfigFacts> {
   readonly texts?: readonly string[];
   readonly joinToken?: string;
   readonly kubernetesVersion?: string;
+  readonly components?: { readonly versions: Record<string, string>; readonly known: string[] };
   readonly isWorker?: boolean;
+}
+
+/** The secrets of the cluster at a step of a CA rotation. */
+export function secretsAt(
+  rotationStep: RotationStep,
+  authority: "os" | "k8s",
+): Resource<typeof ClusterSecret> {
+  const [old, next] = [BUNDLE.certs[authority], BUNDLE.certs.etcd];
+  const [issuing, other] = rotationStep < RotationStep.ISSUE_FIRST ? [old, next] : [next, old];
+  const json = bundleToJson({ ...BUNDLE, certs: { ...BUNDLE.certs, [authority]: issuing } });
+  const extraCerts = { [authority]: storedPair({ crt: other.crt, key: "" }) };
+  return fakeResource(ClusterSecret, "c", {
+    rotationStep,
+    data: new TextEncoder().encode(json),
+    ...rotationStep !== RotationStep.DROP && { extraCerts },
+  });
 }
 
 /** All inputs of a member. */
@@ -69,10 +88,10 @@ export function factsOf(inputs: MemberInputs): ConfigFacts {
 
 /** Runs the generator, and returns its output as it is stored. */
 export function generateMember(inputs: MemberInputs): Resource<typeof ClusterMachineConfig> {
-  const { kubernetesVersion = "1.34.1", isWorker } = inputs;
+  const { kubernetesVersion = "1.34.1", components, isWorker } = inputs;
   const labels = { [LABEL_CLUSTER]: "c", ...!isWorker && { [LABEL_CONTROL_PLANE_ROLE]: "" } };
   const plan = planClusterMachineConfig(
-    fakeResource(ClusterMachine, "m", { kubernetesVersion }, { labels }),
+    fakeResource(ClusterMachine, "m", { kubernetesVersion, components }, { labels }),
     factsOf(inputs),
     { factoryHost: "factory.example", template: undefined },
   );

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { applyPatch, parsePatch, reversePatch } from "diff";
+import { isSameBytes } from "../../../base/bytes.ts";
 import type { Reason } from "../../../base/reason.ts";
 import {
   type Found,
@@ -206,9 +207,11 @@ export async function readConfigRisks(
     ),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
+  const stored = status?.spec.drift && (await reader.find(ClusterMachineConfig, id))?.spec;
+  const origin = stored && isSameBytes(stored.data, config) ? stored.origin : undefined;
   return [
     ...risks,
-    ...findDriftRisks(status, wanted.redacted),
+    ...findDriftRisks(status, wanted.redacted, origin),
     ...await readVirtualIpRisks(machine, wanted, running, reader),
   ];
 }

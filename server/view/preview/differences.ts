@@ -163,7 +163,8 @@ async function hashChangedInputs(
   await configs.collectPatches(after, id);
   await configs.chooseDisk(after, id);
   const [old, wanted] = [await configs.hashInputs(before, id), await configs.hashInputs(after, id)];
-  const running = findLagging(context, id)?.spec.redactedCurrentMachineConfig;
+  const lagging = findLagging(context, id)?.spec;
+  const running = [lagging?.redactedCurrentMachineConfig, lagging?.drift?.sha256];
   return old === wanted ? undefined : digestOf([old, wanted, talosOf(context, id), running]);
 }
 

@@ -12,6 +12,9 @@ import {
   type ImageSettings,
   settingsKey,
 } from "../../../controllers/config/image/image_settings.ts";
+import { isUpgradedByUsers } from "../../../controllers/config/generate/known_drift.ts";
+import { driftRisk } from "../../../controllers/risk/config/drift.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
 import {
@@ -62,6 +65,11 @@ export async function predictUpgradeRisks(context: PreviewContext): Promise<Pred
       await context.pause();
       const machines = [member.metadata.id];
       const risks = await predictImageRisks(context, member, to.spec.talosVersion, isNewTalos);
+      const drift = peekResource(before, ClusterMachineConfigStatus, member.metadata.id)?.spec
+        .drift;
+      if (drift && from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
+        risks.push(driftRisk(drift, isUpgradedByUsers(to)));
+      }
       predicted.push(...risks.map((risk) => ({ risk, machines, cluster, change })));
     }
   }

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { createReader } from "../../../cosi/engine/state_reader.ts";
+import { createState } from "../../../cosi/state/core.ts";
+import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { fakeResource } from "../../../cosi/testing.ts";
+import { putResource } from "../../../cosi/typed.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { readConfigRisks } from "../../risk/config/machine_facts.ts";
+import { findRiskHold } from "../../risk/risk.ts";
+import { redactedText } from "../apply/config_text.ts";
+import { compareRunning } from "../apply/drift.ts";
+import { generateMember, type MemberInputs, secretsAt, textOf } from "./testing_member.ts";
+
+/** A change of the generator's inputs, or a sysctl value that another tool sets. */
+type Step = MemberInputs | string;
+
+const PATCH = { texts: ["machine: {nodeLabels: {a: b}}"] };
+const RENEWAL = { joinToken: "renewed" };
+const UPGRADE = { components: { versions: { kubelet: "1.34.2" }, known: ["1.34.1", "1.34.2"] } };
+
+/** Whether the last configuration waits, without and with `risks.requireAcknowledgement`. */
+async function holdsAfter(...steps: Step[]): Promise<boolean[]> {
+  let inputs: MemberInputs = { cluster: fakeResource(Cluster, "c", {}) };
+  const applied = generateMember(inputs);
+  let current = applied;
+  let status = fakeResource(ClusterMachineConfigStatus, "m", {
+    clusterMachineConfigSha256: createHash("sha256").update(applied.spec.data).digest("hex"),
+    redactedCurrentMachineConfig: redactedText(applied.spec.data),
+  });
+  for (const step of steps) {
+    if (typeof step === "string") {
+      const running = applyPatches(textOf(applied), [`machine: {sysctls: {a.b: "${step}"}}`]);
+      const spec = { ...status.spec, ...compareRunning(status.spec, current, running) };
+      status = { ...status, spec };
+    } else inputs = { ...inputs, ...step };
+    current = generateMember({ ...inputs, current, status });
+  }
+  const state = createState({ store: openMemoryStore() }, []);
+  await putResource(state, ClusterMachineConfig, { id: "m", spec: current.spec });
+  const reader = createReader({ state, controller: "test", types: CATALOGUE, onRead: () => {} });
+  const machine = fakeResource(ClusterMachine, "m", {});
+  const risks = await readConfigRisks(machine, current.spec.data, status, reader);
+  deepStrictEqual(risks.map(({ reason }) => reason.code), ["ConfigDrift"]);
+  return [false, true].map((requiresAcknowledgement) =>
+    findRiskHold(risks, { cluster: "c", acknowledged: [], requiresAcknowledgement }) !== undefined
+  );
+}
+
+Deno.test("a user's change undoes reported drift, unless acknowledgements are required", async () => {
+  const rotation = { secrets: secretsAt(RotationStep.ACCEPT, "os") };
+  const cases = [["1", PATCH], ["1", PATCH, RENEWAL], ["1", UPGRADE], ["1", rotation]];
+  for (const [at, steps] of cases.entries()) {
+    deepStrictEqual(await holdsAfter(...steps), [false, true], `case ${at}`);
+  }
+});
+
+Deno.test("a change that no user has made since the drift waits on every server", async () => {
+  const annotations = { [SETTINGS.releaseChannel.key]: "patch" };
+  const comment = { texts: ["machine: {} # no setting"] };
+  const cases = [
+    ["1", RENEWAL],
+    [PATCH, "1"],
+    ["1", PATCH, "2"],
+    ["1", PATCH, { texts: [] }, RENEWAL],
+    ["1", comment, RENEWAL],
+    ["1", RENEWAL, comment],
+    ["1", { ...UPGRADE, cluster: fakeResource(Cluster, "c", {}, { annotations }) }],
+  ];
+  for (const [at, steps] of cases.entries()) {
+    deepStrictEqual(await holdsAfter(...steps), [true, true], `case ${at}`);
+  }
+});
