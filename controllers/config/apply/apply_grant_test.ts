@@ -11,6 +11,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { fakeTarget } from "../../etcd/testing.ts";
 import { liveStatus } from "../../health/testing.ts";
 import { planApply } from "./apply_plan.ts";
@@ -57,4 +58,14 @@ Deno.test("planApply() reboots a machine only when its disruption is ready for t
     const plan = planApply(fakeResource(ClusterMachine, "m", {}), { ...FACTS, disruption });
     strictEqual(plan.kind === "write" ? plan.action?.kind : undefined, expected);
   }
+});
+
+Deno.test("planApply() lets a node back into service when a risk appears during its drain", () => {
+  const spec = create(ClusterMachineConfigStatus.schema, FACTS.current?.spec);
+  const plan = planApply(fakeResource(ClusterMachine, "m", {}), {
+    ...FACTS,
+    current: fakeResource(ClusterMachineConfigStatus, "m", { ...spec, isRebootUnsent: true }),
+    riskHold: RiskReason.ConfigDrift("changed"),
+  });
+  strictEqual(plan.kind === "write" && plan.spec.disruptionTicket, "");
 });

@@ -159,12 +159,13 @@ export function pause(
   // If only the reboot call failed, the machine has the configuration, and no later dry run will
   // report the reboot again.
   const isRebootPending = current.spec.applyingSha256 && current.spec.preRebootBootId === boot;
+  const isHeld = isLocked(slotState) || facts.riskHold !== undefined;
   const request = isTalosReady(live) ? SlotRequest.HEALTHY : SlotRequest.UNHEALTHY;
   return {
     ...kept(machine, current, {
       ...changes,
       preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
-      ...isLocked(slotState) && current.spec.isRebootUnsent && { disruptionTicket: "" },
+      ...isHeld && current.spec.isRebootUnsent && { disruptionTicket: "" },
       slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
     }),
     waiting,

@@ -177,7 +177,6 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
       trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
       ...await checkHealth(ports, gate, machine, reader, options),
-      riskHold: await findConfigHold(machine, options.inputs, reader),
       nodeChange: await findNodeChange(machine, options.inputs, reader),
       isBroken: options.inputs.summary !== undefined &&
         storedCondition(options.inputs.summary.spec, ports.clock.nowMs()) === "broken",
@@ -239,8 +238,8 @@ export function planClusterMachineConfigStatus(
 }
 
 /**
- * Runs the final check before a call that reboots the machine, and the health gate on a machine that
- * was changed and gets no further call now.
+ * Runs the risk check, the final check before a call that reboots the machine, and the health gate
+ * on a machine that was changed and gets no further call now.
  */
 async function checkHealth(
   ports: FinalCheckPorts,
@@ -248,12 +247,12 @@ async function checkHealth(
   machine: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof INPUTS>,
   { inputs, signal }: GatherOptions<typeof INPUTS>,
-): Promise<Pick<ApplyFacts, "verdict" | "refusal" | "check">> {
+): Promise<Pick<ApplyFacts, "verdict" | "refusal" | "check" | "riskHold">> {
   const { id } = machine.metadata;
   const { current, live, slotState } = inputs;
-  if (isLeaving(machine, inputs) || current === undefined || live === undefined) return {};
-  if (current.spec.gate === GateState.NONE) return {};
-  const isApplying = current.spec.applyingSha256 !== "" &&
+  const riskHold = await findConfigHold(machine, inputs, reader);
+  if (isLeaving(machine, inputs) || !current?.spec.gate || live === undefined) return { riskHold };
+  const isApplying = current.spec.applyingSha256 !== "" && riskHold === undefined &&
     current.spec.lastConfigError === "" &&
     findApplyBlocker(machine, { ...inputs, nowMs: ports.clock.nowMs() }) === undefined &&
     inputs.admission.canaryWait === undefined;
@@ -275,7 +274,7 @@ async function checkHealth(
   // Every call that changes the machine is preceded by a write of its status.
   const change = { ...slotState.slot, change: String(current.metadata.version) };
   const verdict = await gate.check(id, change, reader, signal);
-  return { check, refusal, verdict: withProbes(verdict, inputs.admission) };
+  return { check, refusal, riskHold, verdict: withProbes(verdict, inputs.admission) };
 }
 
 function isLeaving(

@@ -40,13 +40,13 @@ function configOf(...fields: string[]): string {
   return `version: v1alpha1\nmachine: {${["type: worker", ...fields].join(", ")}}\n`;
 }
 
-/** The machine `a` runs its first configuration. */
-async function startFixture() {
+/** The machine `a` runs its first configuration. It never gets the grant for a reboot. */
+async function startFixture({ effect = "atOnce" }: { effect?: "atOnce" | "reboots" } = {}) {
   const machine = { config: undefined as string | undefined, applies: 0, reads: 0 };
   const talos: Partial<ConfigStatusPorts["talos"]> = {
     readComponents: () => Promise.resolve(fakeComponents(false)),
     readConfiguration: () => Promise.resolve((machine.reads++, machine.config)),
-    tryConfiguration: () => Promise.resolve("atOnce"),
+    tryConfiguration: () => Promise.resolve(effect),
     applyConfiguration: (_target, data) => {
       machine.applies++;
       machine.config = new TextDecoder().decode(data);
@@ -56,7 +56,7 @@ async function startFixture() {
   const ports = { talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock } as ConfigStatusPorts;
   const harness = startHarness(
     clusterMachineConfigStatusController(ports),
-    ...disruptionControllers(ports),
+    ...effect === "reboots" ? [] : disruptionControllers(ports),
   );
   const specOf = (...fields: string[]) => ({ data: new TextEncoder().encode(configOf(...fields)) });
   const until = (check: (spec: Status) => void) =>
@@ -139,6 +139,18 @@ Deno.test("a change that the machine has not reported yet is not overwritten", a
     match(spec.redactedCurrentMachineConfig, /swappiness/);
     doesNotMatch(spec.redactedCurrentMachineConfig, /rack/);
   });
+});
+
+Deno.test("drift while a reboot is prepared gives the slot and the node back", async () => {
+  await using site = await startFixture({ effect: "reboots" });
+  await site.desire(PATCH);
+  await site.grant();
+  await site.until(({ disruptionTicket }) => ok(disruptionTicket));
+  await site.edit(BY_HAND);
+  await site.until(({ returnedSlot, disruptionTicket }) =>
+    deepStrictEqual([returnedSlot, disruptionTicket], [1n, ""])
+  );
+  strictEqual(site.machine.applies, 0);
 });
 
 Deno.test("an acknowledgement does not cover a later drift", async () => {
