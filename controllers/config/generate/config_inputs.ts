@@ -73,6 +73,7 @@ export function talosOfMachine({ genOptions }: Pick<ConfigFacts, "genOptions">):
 export function hashUserInputs(facts: ConfigFacts): string {
   const { cluster, version, patches, site } = facts;
   const features = cluster?.spec.features;
+  const layout = facts.settings.secretDocuments;
   const secrets = patches ? selectSecrets(patches.metadata, facts.configSecrets).found : [];
   return hashOf({
     patches: patches?.spec.patches,
@@ -86,7 +87,7 @@ export function hashUserInputs(facts: ConfigFacts): string {
     site: site?.settings,
     address: addressOf(cluster?.metadata.annotations, ""),
     clusterName: settingsOf(cluster?.metadata).talosClusterName,
-    layout: facts.settings.secretDocuments,
+    layout: layout?.length === 0 ? "none" : layout,
     hasPodAdmin: hasPodAdmin(cluster?.metadata),
     isEncrypted: features?.diskEncryption,
     hasEmbeddedDiscovery: version && usesEmbeddedDiscovery(cluster, version),
