@@ -22,6 +22,7 @@ import { celProblem } from "../../lang/cel/check.ts";
 import { checkLastControlPlane } from "../../resources/cluster/deletion_protection.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { checkChange } from "../../resources/rulebook.ts";
 import { isWrite, type RuleContext } from "../../resources/rules.ts";
 import { isPublicCaBundle } from "../../rpc/stream/client_certificate.ts";
@@ -34,12 +35,7 @@ import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 
-const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
-  patch: (text, talosVersion) =>
-    refusalOf(() => checkUserPatch(text, talosVersion)) ?? refusalOf(() =>
-      rejectPaddedAddresses(text)
-    ) ??
-      refusalOf(() => rejectPlaceholders(text)),
+const PROBLEM_OF: Omit<RuleContext["problemOf"], "account" | "patch"> = {
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
   overlay: (text) => refusalOf(() => parseOverlay(text)),
@@ -92,6 +88,14 @@ export function createContentChecks(
     faultsBySchema: validateBySchema,
     problemOf: {
       ...PROBLEM_OF,
+      patch: (text, talosVersion) =>
+        refusalOf(() => {
+          checkUserPatch(text, talosVersion);
+          rejectPaddedAddresses(text);
+          // Elsewhere, a script may depend on a passphrase that has the form of a placeholder.
+          const policy = peekResource(committed, RiskPolicy, RISK_POLICY_ID);
+          if (policy?.spec.requireAcknowledgement) rejectPlaceholders(text);
+        }),
       account: (name) =>
         hasAccounts && name === ""
           ? "the resource needs an account, whose permissions it uses"

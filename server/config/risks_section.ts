@@ -10,7 +10,8 @@ export const RISKS = section({
   requireAcknowledgement: flag(
     false,
     "Holds back a change that may strand a machine or destroy data until someone acknowledges " +
-      "the risk. Otherwise such a risk is a warning. A certain loss is always refused.",
+      "the risk. Otherwise such a risk is a warning. A certain loss is always refused. It also " +
+      "refuses a placeholder in a secret field of a patch, and lets `doctor` fail for an outage.",
   ),
   confirmDisruptions: flag(
     false,

@@ -119,6 +119,12 @@ async function changeSubnet(site: Site): Promise<void> {
   });
   const stopped = await site.ctl("apply -f -", file);
   equal(stopped.code, 1);
+  const dry = await site.ctl("apply -f - --dry-run", file);
+  equal(dry.code, 1);
+  match(dry.out, /needs --accept-risk/);
+
+  const flag = /--accept-risk \S+-[0-9a-f]{10}/.exec(dry.errors)?.[0];
+  equal((await site.ctl(`apply -f - --dry-run ${flag}`, file)).code, 0);
   equal(peekResource(state, ConfigPatch, "net"), undefined);
 
   await putResource(admin.state, ConfigPatch, { id: "net", labels, spec: { data } });

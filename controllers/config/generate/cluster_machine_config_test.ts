@@ -224,14 +224,3 @@ Deno.test("planClusterMachineConfig() drops an install section on contract 1.14,
   }
   match(generate("extraKernelArgs: [a]").spec.generationError, /cannot use extraKernelArgs.*"p0"/);
 });
-
-Deno.test("planClusterMachineConfig() refuses a document that Talos would ignore", () => {
-  const texts = [
-    "{apiVersion: v1alpha1, kind: KubeAuthenticationConfig, configuration: {jwt: []}}",
-  ];
-  match(
-    generateMember({ talos: "v1.14.1", texts }).spec.generationError,
-    /cluster set CLUSTER --contract/,
-  );
-  strictEqual(generateMember({ contract: "v1.14", texts }).spec.generationError, "");
-});

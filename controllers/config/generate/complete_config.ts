@@ -4,7 +4,7 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
-import { adviseOnConflicts, RAISE_CONTRACT } from "../../../talos/config/convert/advice.ts";
+import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { withServerSettings } from "../../../talos/config/generate/server_settings.ts";
 import { insertSecrets, type SecretValue } from "../../../talos/config/secret_values.ts";
@@ -44,7 +44,6 @@ export function completeConfig(
   const fresh = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
   const text = kept === undefined ? fresh : withServerSettings(kept, fresh);
   const errors = errorsOf(text, reader);
-  if (errors.length === 0 && kept === undefined) checkAuthentication(patched);
   if (errors.length === 0) return { text, isOutdated: text !== fresh };
   // A message may quote any part of a value, so it is shown only if it also occurs without values.
   const safe = fresh === patched ? errors : errorsOf(patched, reader);
@@ -55,15 +54,4 @@ export function completeConfig(
     (advice.has(message) ? ` (${advice.get(message)})` : "")
   );
   throw new CodedError("invalidArgument", `Cannot generate configuration: ${reasons.join("; ")}`);
-}
-
-/** Talos accepts the document, but uses it only together with KubeAPIServerConfig. */
-function checkAuthentication(config: string): void {
-  if (!/^kind: KubeAuthenticationConfig$/m.test(config)) return;
-  if (/^kind: Kube(?:APIServer|let)Config$/m.test(config)) return;
-  throw new CodedError(
-    "invalidArgument",
-    "Cannot generate configuration: Talos ignores KubeAuthenticationConfig while the API server " +
-      `has the v1alpha1 form; ${RAISE_CONTRACT}`,
-  );
 }

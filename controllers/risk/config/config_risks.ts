@@ -13,7 +13,7 @@ import { findRemovalRisks } from "./removals.ts";
 import { findRollbackRisks } from "./rollback_risks.ts";
 import { findSettingRisks, RUNNING_FLANNEL } from "./settings.ts";
 import type { ConfigSummary } from "./summary.ts";
-import { type SharedValue, sharedValueRisk } from "./unique_values.ts";
+import { addressValueOf, type SharedValue, sharedValueRisk } from "./unique_values.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
 import {
   type ActualVolume,
@@ -73,11 +73,10 @@ function findSharingRisks(
   if (shared.length === 0) return [];
   const own = volumes && applied;
   const nodeIps = predictNodeIps(wanted.addressing, own?.addressing, node?.addresses ?? []);
-  return shared.flatMap((each) => {
-    const risk = sharedValueRisk(each, nodeIps);
-    const isCommon = each.holders > 1 && applied?.uniqueValues.includes(each.value);
-    return isCommon && !risk.isCertain ? [] : risk;
-  });
+  return shared.filter(({ value, holders }) =>
+    holders <= 1 || !applied?.uniqueValues.includes(value) ||
+    nodeIps.map(addressValueOf).includes(value)
+  ).map(sharedValueRisk);
 }
 
 /** A rollback returns to a configuration that worked without the documents. */

@@ -237,3 +237,12 @@ Deno.test("a value from a secret is checked, and never shown", () => {
   deepStrictEqual(findConfigRisks({ wanted: good, applied: configOf([]) }), []);
   deepStrictEqual(findConfigRisks({ wanted: bad, applied: summarizeRedacted(bad.redacted) }), []);
 });
+
+Deno.test("an authentication document that Talos ignores is a risk, but stops no later change", () => {
+  const old = "cluster: {apiServer: {image: a.test/api:v1.34.1}}";
+  const current = document("KubeAPIServerConfig", "image: a.test/api:v1.34.1");
+  const added = document("KubeAuthenticationConfig", "configuration: {jwt: []}");
+  match(risksOf([old], [old, added]), /^doubtful: .*cluster set CLUSTER --contract/);
+  strictEqual(risksOf([current], [current, added]), "");
+  strictEqual(risksOf([old, added], [old, added, "machine: {nodeLabels: {a: b}}"]), "");
+});

@@ -89,18 +89,14 @@ export async function findSharedValues(
   return [...holders].map(([value, holders]) => ({ value, holders }));
 }
 
-/**
- * Separate networks may use the same value, so only a shared node IP is refused.
- *
- * @param nodeIps The addresses that the kubelet would select.
- */
-export function sharedValueRisk({ value, holders }: SharedValue, nodeIps: readonly string[]): Risk {
+/** Separate networks may use the same value, and the successor of a dead machine may take its values. */
+export function sharedValueRisk({ value }: SharedValue): Risk {
   return {
     reason: RiskReason.AddressNotUnique(
       `several machines would have ${value}, and they lose their connections if they share a network`,
     ),
     advice: "limit the patch to one machine, or take the address from an address pool",
-    isCertain: holders > 0 && nodeIps.map(addressValueOf).includes(value),
+    isCertain: false,
     change: value,
   };
 }

@@ -45,7 +45,7 @@ async function verdicts(own: string[], other: string[], running: string[] = [], 
 
 Deno.test("a value that must be unique is compared with the other members, in either form", async () => {
   deepStrictEqual(await verdicts([link("10.0.0.9/24")], [OLD_FORM]), [
-    "refused: the address 10.0.0.9",
+    "doubtful: the address 10.0.0.9",
   ]);
   deepStrictEqual(await verdicts([link("192.0.2.1/24")], [link("192.0.2.1/25")]), [
     "doubtful: the address 192.0.2.1",

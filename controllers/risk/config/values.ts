@@ -6,6 +6,7 @@ import { posix } from "node:path";
 import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
 import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { RAISE_CONTRACT } from "../../../talos/config/convert/advice.ts";
 import { MOVES } from "../../../talos/config/convert/moves.ts";
 import { encryptedVolumes, fieldsOf, isServerKey } from "../../../talos/config/encryption.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
@@ -91,6 +92,15 @@ function findBadAdmission(documents: Documents): Mismatch[] {
     .flatMap(({ value }) => check(POD_SECURITY, value.configuration, "PodSecurity"));
 }
 
+/** Talos accepts the document, but uses it only together with KubeAPIServerConfig. */
+function findIgnoredAuthentication(documents: Documents): UnusableValue[] {
+  const path = "KubeAuthenticationConfig";
+  const isOldForm = writtenPathOf(documents, "KubeAPIServerConfig", "image").startsWith("cluster.");
+  if (!isOldForm || !documents.some(({ kind }) => kind === path)) return [];
+  const problem = "is ignored while the API server has the v1alpha1 form";
+  return [{ path, problem, loss: `to use it, ${RAISE_CONTRACT}`, isCertain: false }];
+}
+
 function findControlPlaneValues(documents: Documents): UnusableValue[] {
   const audit = checkField(documents, AUDIT_POLICY, "KubeAuditPolicyConfig", "configuration");
   const resources = ["KubeAPIServerConfig", "KubeControllerManagerConfig", "KubeSchedulerConfig"]
@@ -98,6 +108,7 @@ function findControlPlaneValues(documents: Documents): UnusableValue[] {
   return [
     ...failing([...audit, ...resources], "the control plane does not start after its next reboot"),
     ...failing(findBadAdmission(documents), "kube-apiserver does not start"),
+    ...findIgnoredAuthentication(documents),
   ];
 }
 

@@ -10,6 +10,8 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { RECOMMENDED_SETTINGS } from "../../../resources/system/recommended_settings.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { parseConfig } from "../../config/parse_config.ts";
@@ -152,4 +154,23 @@ Deno.test("createVersionCheck() finds the shortest way to supported versions", (
     );
   }
   strictEqual(judge({ talosVersion: "1.11.6", kubernetesVersion: "1.35.0" }).isIncompatible, true);
+});
+
+Deno.test("diagnose() counts an open problem as serious only where acknowledgements are required", async () => {
+  const { state, find } = await setUp();
+  const reason = { ...ClusterReason.KubernetesAPIDown(), severity: "actionRequired" } as const;
+  const { metadata } = fakeResource(Cluster, "prod", {});
+  const problem = {
+    reason,
+    general: "down",
+    ref: metadata,
+    source: metadata,
+    cluster: "prod",
+    path: [],
+  };
+  for (const requireAcknowledgement of [false, true]) {
+    await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { requireAcknowledgement } });
+    const found = await find(reason.code, { problems: [problem] });
+    deepStrictEqual(found.map(({ isSerious }) => isSerious), [requireAcknowledgement]);
+  }
 });
