@@ -11,6 +11,7 @@
  */
 
 import { CodedError, formatError } from "../../../base/errors.ts";
+import { type DiskRefusal, findDiskRefusal } from "../../../base/disk.ts";
 import type { Kind, Ref } from "../../resource.ts";
 import { RawResource } from "../../state/raw_resource.ts";
 import { type Codec, createCodec, KEY_CHECK, type StateKeys } from "../codec.ts";
@@ -55,7 +56,7 @@ export async function openKvStore({ path, keys }: KvOptions): Promise<Store> {
   }
   try {
     const lock = isFile ? await lockFile(path, `KV store ${where}`) : undefined;
-    return new KvStore(kv, where, createCodec(keys), lock);
+    return new KvStore(kv, where, createCodec(keys), lock, isFile ? path : undefined);
   } catch (error) {
     kv.close();
     throw error;
@@ -67,6 +68,7 @@ class KvStore implements Store {
   readonly batchLimits = { changes: BATCH_CHANGES, bytes: BATCH_BYTES };
   readonly #kv: Deno.Kv;
   readonly #where: string;
+  readonly #file: string | undefined;
   readonly #codec: Codec;
   readonly #lock: Deno.FsFile | undefined;
   readonly #kinds = new Map<string, Kind & KindNumbers>();
@@ -76,7 +78,14 @@ class KvStore implements Store {
   #stamp: string | null = null;
   #hasKeyCheck = false;
 
-  constructor(kv: Deno.Kv, where: string, codec: Codec, lock: Deno.FsFile | undefined) {
+  constructor(
+    kv: Deno.Kv,
+    where: string,
+    codec: Codec,
+    lock: Deno.FsFile | undefined,
+    file: string | undefined,
+  ) {
+    this.#file = file;
     this.#kv = kv;
     this.#where = where;
     this.#codec = codec;
@@ -195,7 +204,10 @@ class KvStore implements Store {
       atomic.set(EPOCHS, encodeEpochs(batch.epochs)).set(FORMAT_KEY, Uint8Array.of(FORMAT));
     }
     if (!this.#hasKeyCheck || batch.keyRotated) atomic.set(CHECK, this.#codec.seal(KEY_CHECK));
-    const result = await atomic.commit().catch((error) => this.#explain(error));
+    const result = await atomic.commit().catch((error) => {
+      const refusal = this.#file === undefined ? undefined : findDiskRefusal(this.#file);
+      throw explainCommitError(this.#where, error, refusal);
+    });
     if (!result.ok) {
       throw new CodedError(
         "aborted",
@@ -209,15 +221,6 @@ class KvStore implements Store {
       if (count > 1) this.#parts.set(key, count);
       else this.#parts.delete(key);
     }
-  }
-
-  /** A full disk rolls the transaction back. After other errors its outcome is unknown. */
-  #explain(cause: unknown): never {
-    // deno-lint-ignore batuta/no-message-matching -- SQLite writes this text, and Deno adds no code
-    if (!formatError(cause).includes("disk is full")) throw cause;
-    const text =
-      `Cannot write KV store ${this.#where}: no space is left on its disk; free up disk space`;
-    throw new CodedError("resourceExhausted", text);
   }
 
   /** Adds the mutations of one change; returns how many parts the record then has. */
@@ -249,6 +252,20 @@ class KvStore implements Store {
     this.#lock?.close();
     return Promise.resolve();
   }
+}
+
+/** A full or read-only disk rolls the transaction back. After other errors its outcome is unknown. */
+export function explainCommitError(where: string, cause: unknown, disk?: DiskRefusal): unknown {
+  const doing = `Cannot write KV store ${where}`;
+  // deno-lint-ignore batuta/no-message-matching -- SQLite writes this text, and Deno adds no code
+  if (formatError(cause).includes("disk is full")) {
+    return new CodedError(
+      "resourceExhausted",
+      `${doing}: no space is left on its disk; free up disk space`,
+    );
+  }
+  if (disk !== "readOnly") return cause;
+  return new CodedError("unavailable", `${doing}: its disk is read-only; mount it for writing`);
 }
 
 function partsKey(key: Deno.KvKey): string {

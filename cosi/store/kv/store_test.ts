@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, rejects, strictEqual } from "node:assert/strict";
-import { formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../base/errors.ts";
 import {
   changed,
   draft,
@@ -13,7 +13,7 @@ import {
 import { WATCH_CASES } from "../../state/conformance_watch.ts";
 import { openState, type StateCore } from "../../state/core.ts";
 import type { StateKeys } from "../codec.ts";
-import { openKvStore } from "./store.ts";
+import { explainCommitError, openKvStore } from "./store.ts";
 
 const KEYS = { current: new Uint8Array(32).fill(1) };
 
@@ -125,3 +125,11 @@ Deno.test("a state on Deno KV fails after another writer has changed the store",
     match(formatError(await failed.promise), /another process has opened/);
     await state.close();
   }));
+
+Deno.test("an I/O error is a refused write only on a read-only disk", () => {
+  const error = new Error("disk I/O error");
+  strictEqual(codeOf(explainCommitError("a", error, "readOnly")), "unavailable");
+  for (const disk of ["full", undefined] as const) {
+    strictEqual(explainCommitError("a", error, disk), error);
+  }
+});
