@@ -373,3 +373,13 @@ Deno.test("planApply() remembers a pending reboot when an unfinished change retu
     }
   }
 });
+
+Deno.test("planApply() keeps a change that is in the health gate on record, to recognize its revert", () => {
+  const spec = { clusterMachineConfigSha256: "old", lastChange: { sha256: "old", diff: "+a\n" } };
+  for (const [gate, diff] of [[GateState.PENDING, "+a\n"], [GateState.NONE, undefined]] as const) {
+    const current = fakeResource(ClusterMachineConfigStatus, ID, { ...spec, gate });
+    const plan = planApply(MACHINE, { ...FACTS, current, stage: Stage.MACHINE_STAGE_RUNNING });
+    ok(plan.kind === "write" && plan.spec.applyingSha256 === SHA256);
+    strictEqual(plan.spec.lastChange?.diff, diff);
+  }
+});

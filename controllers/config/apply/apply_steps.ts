@@ -64,7 +64,8 @@ export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
     gate: isRunning ? GateState.PENDING : GateState.NONE,
     returnedSlot: current?.spec.returnedSlot,
     slotRequest: SlotRequest.NONE,
-    lastChange: undefined,
+    // The risk check runs again before the call, and excuses only a revert of this change.
+    lastChange: current?.spec.gate ? current.spec.lastChange : undefined,
     disruptionTicket: current?.spec.disruptionTicket ?? "",
   };
 }
