@@ -89,6 +89,24 @@ Deno.test("a user's change brings the corrections, and its rollback takes them b
   }
 });
 
+Deno.test("a running machine keeps the search domains that an older release has appended", () => {
+  const texts = ["a.test", "b.test"].map((name) =>
+    `{apiVersion: v1alpha1, kind: ResolverConfig, searchDomains: {domains: [${name}]}}`
+  );
+  const fresh = textOf(generateMember({ texts }));
+  const appended = fresh.replace(/^( *- )b\.test$/m, "$1a.test\n$&");
+  ok(!fresh.includes("- a.test") && appended !== fresh);
+  const stored = fakeResource(ClusterMachineConfig, "m", {
+    data: new TextEncoder().encode(appended),
+  });
+  const current = generateMember({ texts, status, current: stored });
+  strictEqual(textOf(current), appended);
+  match(
+    textOf(generateMember({ texts, status, current, kubernetesVersion: "1.35.0" })),
+    /- a\.test/,
+  );
+});
+
 Deno.test("a refused patch brings no correction, and neither does its removal", () => {
   const first = upgraded({});
   const current = generateMember({ texts: ["machine: {no: 1}"], status, current: first });
