@@ -19,7 +19,7 @@ import { createCollectorWork } from "./collect.ts";
 import type { DerivingController } from "./declaration.ts";
 import { createTransformWork } from "./derive.ts";
 import { classifyFailure, failureReason } from "./failures.ts";
-import type { ItemResult } from "./item.ts";
+import { type ItemResult, throttleMsOf } from "./item.ts";
 import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
 import type { Slicer } from "../../base/slicer.ts";
@@ -254,6 +254,7 @@ export class ControllerRun {
         () => this.#work.reconcile(id, signal),
       );
       this.#succeeded(id, result);
+      this.#queue.throttle(id, throttleMsOf(result));
       observe(result.waiting === undefined ? "done" : "waiting");
       return result.retryAfterMs;
     } catch (error) {

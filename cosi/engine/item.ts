@@ -25,6 +25,7 @@ import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
 import { BrokenInvariant } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
+import { countReads } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
@@ -38,6 +39,16 @@ export interface ItemResult {
   /** The resources that block the item, if they are known. */
   readonly blockers?: readonly Ref[];
   readonly retryAfterMs?: number;
+  /** How many resources the reconcile has read. */
+  readonly reads?: number;
+}
+
+/**
+ * How long changes wait after a reconcile, in ms. An item that reads all machines of a large cluster
+ * would otherwise run at each step of each of them, which makes a rollout quadratic.
+ */
+export function throttleMsOf({ reads = 0 }: ItemResult): number {
+  return reads < 500 ? 0 : Math.min(Math.round(reads / 4), 2_000);
 }
 
 /** The dependencies of an {@linkcode Item}. */
@@ -73,7 +84,8 @@ export class Item {
     const { controller, timers } = this.#options;
     const deadline = new Deadline({ timers, timeoutMs: controller.actTimeoutMs, signal });
     try {
-      return await new Run(this.#options, id, deadline).reconcile();
+      const run = new Run(this.#options, id, deadline);
+      return { ...await run.reconcile(), reads: run.reads };
     } finally {
       deadline.release();
     }
@@ -85,6 +97,7 @@ class Run {
   readonly #options: ItemOptions;
   readonly #id: string;
   readonly #deadline: Deadline;
+  reads = 0;
 
   constructor(options: ItemOptions, id: string, deadline: Deadline) {
     this.#options = options;
@@ -227,7 +240,8 @@ class Run {
   }
 
   async #gather(primary: Resource<ResourceType>): Promise<object> {
-    const { controller, reader } = this.#options;
+    const { controller } = this.#options;
+    const reader = countReads(this.#options.reader, (count) => this.reads += count);
     const deadline = this.#deadline;
     const inputs = await readInputs(controller.inputs, primary, reader);
     if (controller.gather === undefined) return inputs;

@@ -72,3 +72,23 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     },
   };
 }
+
+/** The same reader, which also reports how many resources each call reads. */
+export function countReads(
+  reader: Reader<ResourceType>,
+  add: (count: number) => void,
+): Reader<ResourceType> {
+  const { view } = reader;
+  const counted = <L extends readonly unknown[]>(list: L): L => (add(list.length), list);
+  return {
+    ...view && {
+      view: {
+        peek: (ref) => (add(1), view.peek(ref)),
+        snapshot: (kind, selection) => counted(view.snapshot(kind, selection)),
+      },
+    },
+    find: (type, id) => (add(1), reader.find(type, id)),
+    get: (type, id) => (add(1), reader.get(type, id)),
+    list: (type, query) => andThen(reader.list(type, query), counted),
+  };
+}

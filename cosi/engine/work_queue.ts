@@ -38,6 +38,9 @@ export class WorkQueue {
   #recent: Set<string> | undefined;
   readonly #gathered = new Set<string>();
   #isBurst = false;
+  /** The keys that are throttled, and those of them that were added meanwhile. */
+  readonly #throttled = new Map<string, Timer>();
+  readonly #postponed = new Set<string>();
   #state: "paused" | "running" | "closed" = "paused";
   #isLaterHeld = false;
   #isPumpPlanned = false;
@@ -49,7 +52,8 @@ export class WorkQueue {
 
   /** The number of keys that wait to be processed. */
   get depth(): number {
-    return this.#pending.size + this.#pendingLater.size + this.#dirty.size + this.#gathered.size;
+    return this.#pending.size + this.#pendingLater.size + this.#dirty.size + this.#gathered.size +
+      this.#postponed.size;
   }
 
   /** Whether no key is queued or being processed. Delayed keys do not count. */
@@ -81,13 +85,26 @@ export class WorkQueue {
   /** Whether the key is queued or being processed. A delayed key does not count. */
   has(key: string): boolean {
     return this.#active.has(key) || this.#pending.has(key) || this.#pendingLater.has(key) ||
-      this.#gathered.has(key);
+      this.#gathered.has(key) || this.#postponed.has(key);
   }
 
   /** Adds a key and cancels its delay, if any. `later` gives the key low priority. */
   add(key: string, later = false): void {
     if (this.#state === "closed") return;
     if (later || !this.#gathers(key)) this.#enqueue(key, later);
+  }
+
+  /** Postpones additions of a key for this time. A delay that `run` returns still ends on time. */
+  throttle(key: string, ms: number): void {
+    if (ms === 0 || this.#state === "closed") return;
+    this.#throttled.get(key)?.clear();
+    this.#throttled.set(key, this.#options.timers.after(ms, () => this.#unthrottle(key)));
+  }
+
+  #unthrottle(key: string): void {
+    this.#throttled.get(key)?.clear();
+    this.#throttled.delete(key);
+    if (this.#postponed.delete(key)) this.#enqueue(key, false);
   }
 
   #gathers(key: string): boolean {
@@ -112,6 +129,7 @@ export class WorkQueue {
   }
 
   #enqueue(key: string, later: boolean): void {
+    if (this.#throttled.has(key)) return void this.#postponed.add(key);
     this.#undelay(key);
     if (this.#active.has(key)) {
       this.#dirty.add(key);
@@ -141,8 +159,11 @@ export class WorkQueue {
     this.#pendingLater.clear();
     this.#dirty.clear();
     this.#gathered.clear();
-    for (const timer of this.#delayed.values()) timer.clear();
-    this.#delayed.clear();
+    this.#postponed.clear();
+    for (const timers of [this.#delayed, this.#throttled]) {
+      for (const timer of timers.values()) timer.clear();
+      timers.clear();
+    }
     if (this.#active.size > 0) await new Promise<void>((resolve) => void (this.#idle = resolve));
   }
 
@@ -182,8 +203,9 @@ export class WorkQueue {
       if (this.#active.size === 0) this.#idle?.();
       return;
     }
-    if (this.#dirty.delete(key)) this.add(key);
-    else if (delayMs !== undefined) this.#delay(key, delayMs);
+    const isDirty = this.#dirty.delete(key);
+    if (delayMs !== undefined && (!isDirty || this.#throttled.has(key))) this.#delay(key, delayMs);
+    if (isDirty) this.add(key);
     this.#pump();
   }
 
@@ -191,6 +213,7 @@ export class WorkQueue {
     this.#undelay(key);
     const timer = this.#options.timers.after(ms, () => {
       this.#delayed.delete(key);
+      this.#unthrottle(key);
       this.add(key);
     });
     this.#delayed.set(key, timer);

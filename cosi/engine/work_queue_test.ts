@@ -178,3 +178,38 @@ Deno.test("a key that is added again while it waits for a time slice runs once",
   deepStrictEqual(begun, ["a"]);
   await timers.close();
 });
+
+for (
+  const [delayMs, expected] of [[undefined, [0, 1_000, 2_500]], [300, [
+    0,
+    300,
+    1_300,
+    2_500,
+  ]]] as const
+) {
+  Deno.test(`a throttled key loses no addition, and keeps a delay of ${delayMs ?? "no"} ms`, async () => {
+    const clock = virtualClock(0);
+    const timers = new TimerQueue(clock);
+    const runsMs: number[] = [];
+    const queue: WorkQueue = new WorkQueue({
+      concurrency: 1,
+      timers,
+      slicer: new Slicer({ sliceMs: Infinity }),
+      onFault: () => {},
+      run: (key) => {
+        const isFirst = runsMs.push(clock.nowMs()) === 1;
+        if (isFirst) queue.add(key);
+        queue.throttle(key, 1_000);
+        return Promise.resolve(isFirst ? delayMs : undefined);
+      },
+    });
+    queue.start();
+    for (const atMs of [0, 100, 400, 2_500]) clock.at(atMs, () => queue.add("a"));
+    await clock.pass(500);
+    deepStrictEqual([queue.isIdle, queue.has("a")], [false, true]);
+    await clock.pass(5_000);
+    deepStrictEqual(runsMs, expected);
+    await queue.close();
+    await timers.close();
+  });
+}
