@@ -15,7 +15,7 @@ import { type LineProcess, startProgram } from "./line_process.ts";
 export const MACHINES_OF_A_PROCESS = 5_000;
 
 /** The machines compete with the server for CPU but not for memory, so they run GC less often. */
-const LAB_ENVIRONMENT = {
+export const LAB_ENVIRONMENT = {
   DENO_V8_FLAGS: [
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
@@ -103,7 +103,10 @@ export function show(name: string, value: number, unit: string, peer?: PeerValue
 }
 
 /** Prints the progress of a step and the usage of all processes, until it is disposed. */
-export function showProgress({ server, labs }: Site, describe: () => string): Disposable {
+export function showProgress(
+  { server, labs }: Pick<Site, "server" | "labs">,
+  describe: () => string,
+): Disposable {
   const startMs = performance.now();
   const usageOf = async ({ pid }: { readonly pid: number }): Promise<string> =>
     `${Math.round(await cpuMs(pid) / 1000)} s of CPU, ${await residentKib(pid) >> 10} MiB`;

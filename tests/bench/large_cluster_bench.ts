@@ -40,7 +40,12 @@ async function measure(release: Release, workers: number): Promise<Figure[]> {
   const passed = new Map<string, number>();
   const holds: typeof HAS_LABEL.holds = (raw) => {
     const [{ id }, hasPassed] = [raw.metadata, HAS_LABEL.holds(raw)];
-    if (hasPassed && !passed.has(id)) passed.set(id, secondsSince(startMs));
+    if (hasPassed && !passed.has(id)) {
+      passed.set(id, secondsSince(startMs));
+      if (passed.size % 50 === 0) {
+        console.error(`  ${passed.size} workers after ${secondsSince(startMs).toFixed(0)} s`);
+      }
+    }
     return hasPassed;
   };
   await untilAll(server.state, { ...HAS_LABEL, holds }, workers, signal).catch((error) => {

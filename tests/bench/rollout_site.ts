@@ -30,7 +30,7 @@ import {
 } from "../support/server_process.ts";
 import { type Goal, logUnexpectedExit, untilAll } from "./fleet_client.ts";
 import { BASELINE, createLauncher } from "./fleet_launcher.ts";
-import { show } from "./fleet_site.ts";
+import { LAB_ENVIRONMENT, secondsSince, show, showProgress } from "./fleet_site.ts";
 import { startProgram } from "./line_process.ts";
 
 /** The name of the cluster. */
@@ -41,6 +41,8 @@ export const NEXT = { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" } as c
 const KUBERNETES_VERSION = "1.34.1";
 const WORKERS = `${CLUSTER}-workers`;
 const CREATION_MS = 15 * 60_000;
+/** One at a time, each would wait behind the work for the earlier machines. */
+const CREATED_AT_ONCE = 50;
 
 /** The executable of one run. */
 export interface Release {
@@ -78,9 +80,16 @@ export async function startCluster(
   logUnexpectedExit(server);
   const { state, kernelArgs } = server;
   const [count, signal] = [controlPlanes + workers, AbortSignal.timeout(CREATION_MS)];
-  const lab = cleanup.adopt(startProgram("./fleet_machines.ts"), (one) => one.stop("kill"));
+  const lab = cleanup.adopt(
+    startProgram("./fleet_machines.ts", LAB_ENVIRONMENT),
+    (one) => one.stop("kill"),
+  );
+  const startMs = performance.now();
+  let step = "joining";
+  cleanup.use(showProgress({ server, labs: [lab] }, () => step));
   await lab.ask({ kernelArgs, count, pace: paceAt(speed) });
   await untilAll(state, { type: NodeUniqueTokenStatus, holds: () => true }, count, signal);
+  step = "creating the cluster";
   const ids = (await state.list(Machine)).map(({ metadata }) => metadata.id);
   await createResource(state, Cluster, CLUSTER, {
     talosVersion: TALOS_VERSION,
@@ -95,8 +104,13 @@ export async function startCluster(
   ) {
     const labels = { [LABEL_CLUSTER]: CLUSTER, [role]: "" };
     await createResource(state, MachineSet, set, { updateStrategy: 1, ...spec }, labels);
-    for (const id of ids.splice(0, size)) {
-      await createResource(state, MachineSetNode, id, {}, { ...labels, [LABEL_MACHINE_SET]: set });
+    const ofSet = { ...labels, [LABEL_MACHINE_SET]: set };
+    for (const members = ids.splice(0, size); members.length > 0;) {
+      await Promise.all(
+        members.splice(0, CREATED_AT_ONCE).map((id) =>
+          createResource(state, MachineSetNode, id, {}, ofSet)
+        ),
+      );
     }
   }
   await untilAll(
@@ -119,6 +133,8 @@ export async function startCluster(
     count,
     signal,
   );
+  console.error(`The cluster of ${count} machines took ${secondsSince(startMs).toFixed(0)} s`);
+  step = "measuring";
   return server;
 }
 
