@@ -31,6 +31,7 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -160,6 +161,7 @@ async function gatherSlotFacts(
     hasCanary: hasCanary(set),
     current: { slots: [], reason: "", ...stored?.spec, lastNumber: lastNumberOf(inputs) },
     limit: limitOf(set, etcd !== undefined),
+    maxUnavailable: settingsOf(inputs.cluster?.metadata).maxUnavailable,
     upgradeLimit: upgradeLimitOf(set),
     etcd,
     changedMs: stored && instantMs(stored.metadata.updated ?? stored.metadata.created),

@@ -7,7 +7,7 @@ import type { MachineSlot, OutcomeBaseline } from "../../proto/gen/batuta/rollou
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { type Finding, servesApi } from "../health/checks.ts";
-import { selectWave, type WaveMember } from "./waves.ts";
+import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
 
 /** How many of the last changed machines are checked even though their status is ready. */
 export const RECENT = 5;
@@ -64,6 +64,8 @@ export interface SlotFacts {
   readonly limit: number;
   /** A configuration change goes to one machine before the others get it. */
   readonly hasCanary?: boolean;
+  /** The disruption budget that the user has set. */
+  readonly maxUnavailable?: number | undefined;
   /** The limit for upgrades; `limit` when absent. */
   readonly upgradeLimit?: number;
   /** The machines with etcd members; absent for workers, and before etcd was bootstrapped. */
@@ -136,6 +138,12 @@ export function candidatesOf(facts: SlotFacts): SlotMember[] {
   const allowed = queueOf(facts).filter(({ id, isExempt, purpose }) =>
     (hold === undefined || isExempt) && (!isStopped || regressions.has(id) || purpose === "repair")
   );
+  // The machines that a wave has broken are down anyway.
+  const reverted = allowed.filter(({ id, isBroken, findChange }) =>
+    isBroken && regressions.has(id) &&
+    revertsWave(findChange?.(), facts.current.changed?.find(({ machine }) => machine === id))
+  );
+  if (reverted.length > 0) return reverted;
   // Where upgrades and other changes meet in a set, the stricter strategy applies.
   const limits = [...slots, ...allowed].map(({ purpose }) =>
     purpose === "upgrade" ? upgradeLimit : limit

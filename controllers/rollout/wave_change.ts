@@ -20,6 +20,8 @@ export function findWaveChange(
 ): WaveChange | undefined {
   // A machine that has begun its change and returned its slot may have done so for a reboot.
   if (!config?.spec.data.length || !status || status.spec.applyingSha256 !== "") return undefined;
+  // The stored configuration does not show all that such a machine runs.
+  if (status.spec.drift?.isPartial) return undefined;
   const applied = status.spec.clusterMachineConfigSha256;
   const known = KNOWN.get(config.metadata);
   if (known?.applied === applied) return known.change;
@@ -34,9 +36,14 @@ export function waveChangeOf(changes: readonly SettingChange[]): WaveChange | un
     change.effect.reboot !== undefined || /taints$/i.test(change.id) && evicts(change);
   if (changes.some(takesDown)) return undefined;
   return {
-    key: hashOf(changes.map((change) => `${change.id} ${differenceOf(change)}`).sort().join("\n")),
+    key: keyOf(changes),
+    reverts: keyOf(changes.map((each) => ({ ...each, before: each.after, after: each.before }))),
     isInert: changes.every(({ effect }) => effect.isInert && effect.timing !== "serviceRestart"),
   };
+}
+
+function keyOf(changes: readonly SettingChange[]): string {
+  return hashOf(changes.map((change) => `${change.id} ${differenceOf(change)}`).sort().join("\n"));
 }
 
 function evicts(change: SettingChange): boolean {

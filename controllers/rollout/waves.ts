@@ -18,6 +18,8 @@ import { type MachineSlot, SlotWaveSchema } from "../../proto/gen/batuta/rollout
 export interface WaveChange {
   /** Equal for the machines that get the same change. */
   readonly key: string;
+  /** The key of the change that this one reverts. */
+  readonly reverts?: string;
   /** It restarts nothing, and needs no probe. */
   readonly isInert: boolean;
 }
@@ -46,23 +48,33 @@ interface WaveFacts {
     readonly lastNumber: bigint;
   };
   readonly regressions?: readonly { readonly machine: string }[];
+  /** The disruption budget that the user has set. */
+  readonly maxUnavailable?: number | undefined;
 }
 
 /** The share of a set's workers that get a change at once, unless it is inert. */
 const WAVE_SHARE = 0.1;
 
-/** The size of the next wave in a set of workers. */
-export function waveSize(passed: number, workers: number, isInert: boolean): number {
-  return Math.min(passed + 1, isInert ? Infinity : Math.max(1, Math.floor(workers * WAVE_SHARE)));
+/** The most workers that get a change at once. The user's budget holds, because the change may fail. */
+export function waveLimit(workers: number, isInert: boolean, maxUnavailable = Infinity): number {
+  return isInert
+    ? Infinity
+    : Math.max(1, Math.min(Math.floor(workers * WAVE_SHARE), maxUnavailable));
 }
 
 /** How many waves the pending workers of a set need. */
-export function countWaves(pending: number, workers: number, isInert: boolean, passed = 0): number {
+export function countWaves(pending: number, limit: number, passed = 0): number {
   let waves = 0;
-  for (let done = passed; done < passed + pending; waves++) {
-    done += waveSize(done, workers, isInert);
-  }
+  for (let done = passed; done < passed + pending; waves++) done += Math.min(done + 1, limit);
   return waves;
+}
+
+/** Whether a change takes back the one that a machine got in a wave. */
+export function revertsWave(
+  change: WaveChange | undefined,
+  slot: MachineSlot | undefined,
+): boolean {
+  return slot?.wave !== undefined && change?.reverts === slot.wave.change;
 }
 
 /**
@@ -83,9 +95,8 @@ export function selectWave<M extends WaveMember>(
   const isBusy = new Set(busy);
   // The change may be the reason why the rollout has to go on without a machine.
   const hasLost = own.some(({ machine }) => !isBusy.has(machine));
-  const size = hasLost
-    ? 1
-    : waveSize(countPassed(change, facts), countWorkers(facts), change.isInert);
+  const limit = waveLimit(countWorkers(facts), change.isInert, facts.maxUnavailable);
+  const size = hasLost ? 1 : Math.min(countPassed(change, facts) + 1, limit);
   const present = own.find(({ machine }) => isBusy.has(machine))?.wave;
   const { afterNumber = lastNumber } = present ?? {};
   // A large wave takes several reconciles to fill. It closes when its first machine has finished.

@@ -4,10 +4,13 @@ import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { changedSettings } from "../../talos/config/effects/settings.ts";
-import { candidatesOf, type SlotMember } from "./slot_queue.ts";
-import { waveChangeOf } from "./wave_change.ts";
-import { countWaves } from "./waves.ts";
+import { candidatesOf, type Regression, type SlotMember } from "./slot_queue.ts";
+import { findWaveChange, waveChangeOf } from "./wave_change.ts";
+import { countWaves, waveLimit } from "./waves.ts";
 
 function changeOf(before: string, after: string) {
   const configOf = (fields: string) => `version: v1alpha1\nmachine: {${fields}}`;
@@ -31,11 +34,12 @@ Deno.test("waveChangeOf() gives a new label one key, whatever labels a machine h
   const { key } = changeOf("", "nodeLabels: {team: a}") ?? {};
   strictEqual(changeOf("nodeLabels: {rack: b}", "nodeLabels: {rack: b, team: a}")?.key, key);
   notStrictEqual(changeOf("", "nodeLabels: {team: b}")?.key, key);
+  strictEqual(changeOf("nodeLabels: {team: a}", "")?.reverts, key);
 });
 
 Deno.test("countWaves() counts waves that double, up to a tenth unless the change is inert", () => {
-  deepStrictEqual([100, 1000].map((size) => countWaves(size, size, true)), [7, 10]);
-  deepStrictEqual([9, 100].map((size) => countWaves(size, size, false)), [9, 13]);
+  deepStrictEqual([100, 1000].map((size) => countWaves(size, waveLimit(size, true))), [7, 10]);
+  deepStrictEqual([9, 100].map((size) => countWaves(size, waveLimit(size, false))), [9, 13]);
 });
 
 function slotOf(
@@ -57,6 +61,7 @@ function count(
   slots: MachineSlot[] = [],
   members: Record<string, Partial<SlotMember>> = {},
   isInert = true,
+  regressions: Regression[] = [],
 ): number {
   return candidatesOf({
     members: Array.from({ length: 30 }, (_, at) => `w${at + 1}`).map((id) => {
@@ -75,6 +80,7 @@ function count(
       };
     }),
     current: { slots, changed, reason: "", lastNumber: BigInt(changed.length + slots.length) },
+    regressions,
     limit: 1,
     etcd: undefined,
     nowMs: 0,
@@ -101,4 +107,33 @@ Deno.test("a wave fills up until its first worker has finished", () => {
 
 Deno.test("the rollout goes on one worker at a time after it has lost one", () => {
   strictEqual(count(PASSED, [slotOf(4, 4, 3)], { w4: { isSkipped: true } }), 1);
+});
+
+Deno.test("workers that broke after they had passed get a revert at once, but no other change", () => {
+  const findings = [{ check: "node", message: "the Node is not ready" }] as const;
+  const regressions = PASSED.map(({ machine }) => ({ machine, change: "", findings }));
+  const countFor = (reverts: string, isBroken: boolean): number => {
+    const findChange = () => ({ key: "next", reverts, isInert: true });
+    const member = { slotRequest: SlotRequest.UNHEALTHY, isBroken, findChange };
+    return count(PASSED, [], { w1: member, w2: member, w3: member }, true, regressions);
+  };
+  deepStrictEqual([countFor("label", true), countFor("other", true), countFor("label", false)], [
+    3,
+    1,
+    1,
+  ]);
+});
+
+Deno.test("findWaveChange() allows no wave for drift whose settings are partly unknown", () => {
+  const text = "version: v1alpha1\nmachine: {}";
+  const isWave = (isPartial: boolean): boolean => {
+    const config = { metadata: {}, spec: { data: new TextEncoder().encode(text) } };
+    const fields = { redactedCurrentMachineConfig: text, drift: { isPartial } };
+    const status = { spec: create(ClusterMachineConfigStatus.schema, fields) };
+    return findWaveChange(
+      config as Resource<typeof ClusterMachineConfig>,
+      status as Resource<typeof ClusterMachineConfigStatus>,
+    ) !== undefined;
+  };
+  deepStrictEqual([isWave(false), isWave(true)], [true, false]);
 });

@@ -3,7 +3,9 @@
 /** Rolls changes out in waves, with the real controllers on a virtual clock. @module */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource } from "../../cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
@@ -80,6 +82,32 @@ Deno.test("the user's limit rules out waves", async () => {
   await site.fleet.put(MachineSet, "workers", spec, labels);
   await site.finish(LABEL);
   deepStrictEqual(site.waves, [1, 1, 1, 1, 1]);
+});
+
+Deno.test("the user's disruption budget limits the waves of a change that is not inert", async () => {
+  await using site = await start(20);
+  const annotations = { [SETTINGS.maxUnavailable.key]: "1" };
+  for (const { metadata: { id, labels }, spec } of listResources(site.fleet.state, Cluster)) {
+    await site.fleet.put(Cluster, id, spec, labels, annotations);
+  }
+  await site.publish(SYSCTL);
+  await site.run(() => site.having(SYSCTL).length >= 4);
+  strictEqual(Math.max(...site.waves), 1);
+});
+
+Deno.test("a revert reaches all failed workers of a wave at once", async () => {
+  await using site = await start(10);
+  await site.publish(LABEL);
+  await site.run(() => site.having(LABEL).length === 7);
+  const failed = site.workers.filter(({ id }) =>
+    site.slots().some(({ machine }) => machine === id)
+  );
+  failed.forEach(({ components }) => components.breakKubelet());
+  await site.run(() => false, 15);
+  const initial = renderConfig(INITIAL_SETTINGS);
+  await site.publish(initial);
+  await site.run(() => false, 5);
+  deepStrictEqual(failed.map(({ config }) => config === initial), [true, true, true, true]);
 });
 
 for (const [name, config, reached] of [["an inert", LABEL, 7], ["another", SYSCTL, 5]] as const) {

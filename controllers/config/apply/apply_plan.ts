@@ -37,6 +37,8 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { findDisruptionWait, isNodeTicket, nodeTicketOf } from "../../disruption/tickets.ts";
 import { findChangeBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
+import { findWaveChange } from "../../rollout/wave_change.ts";
+import { revertsWave } from "../../rollout/waves.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "./return_plan.ts";
@@ -142,12 +144,14 @@ export function isSlotOutdated(
 
 /**
  * Many workers may hold an outdated slot, so they return it instead of taking the new configuration.
- * The exceptions are the only slot holder, and a machine that may need the change as its fix.
+ * The exceptions are the only slot holder, a machine that may need the change as its fix, and the
+ * revert of a wave.
  */
 function needsNewCanary(facts: ApplyFacts): boolean {
   const { slotState: { slot, others }, verdict, nowMs } = facts;
   return isSlotOutdated(facts) && others.length > 0 && !verdict?.isOverdue &&
-    nowMs - instantMs(slot?.since) < LOST_MS;
+    nowMs - instantMs(slot?.since) < LOST_MS &&
+    !(slot?.wave && revertsWave(findWaveChange(facts.config, facts.current), slot));
 }
 
 /**

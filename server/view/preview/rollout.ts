@@ -18,6 +18,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
@@ -25,7 +26,7 @@ import { counted, type Effect, type Member, paceOf, type PreviewContext } from "
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
 import { hasWaves } from "../../../controllers/rollout/parallelism.ts";
-import { countWaves, type WaveChange, waveSize } from "../../../controllers/rollout/waves.ts";
+import { countWaves, type WaveChange, waveLimit } from "../../../controllers/rollout/waves.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
@@ -156,10 +157,13 @@ function predictWaves(
     state.snapshot(MachineSetNode, selectionOf({ [LABEL_MACHINE_SET]: set.metadata.id })).length;
   const groups = [...Map.groupBy(own.map(changeOf), (change) => change?.key).values()];
   if (groups.every(([change]) => change === undefined)) return undefined;
+  const cluster = state.peek(refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? ""));
+  const { maxUnavailable } = settingsOf(cluster?.metadata);
   let [turns, largest] = [0, 1];
   for (const { 0: change, length } of groups) {
-    turns += change ? countWaves(length, workers, change.isInert) : length;
-    if (change) largest = Math.max(largest, waveSize(Infinity, workers, change.isInert));
+    const limit = change ? waveLimit(workers, change.isInert, maxUnavailable) : 1;
+    turns += countWaves(length, limit);
+    largest = Math.max(largest, limit);
   }
   if (turns === own.length) return { pace: paceOf(1, own), turns };
   const most = largest === Infinity ? "" : ` of up to ${largest}`;

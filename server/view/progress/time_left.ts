@@ -11,7 +11,7 @@ import { limitOf } from "../../../controllers/rollout/machine_set_slots.ts";
 import { hasCanary, hasWaves, upgradeLimitOf } from "../../../controllers/rollout/parallelism.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
 import { findWaveChange } from "../../../controllers/rollout/wave_change.ts";
-import { countWaves } from "../../../controllers/rollout/waves.ts";
+import { countWaves, waveLimit } from "../../../controllers/rollout/waves.ts";
 import { instantMs, type LiveView, type Resource } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -21,6 +21,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
@@ -116,7 +117,9 @@ function ofConfigs(facts: SetFacts): SetDuration {
     (next.spec.applyingSha256 === "" || next.spec.preRebootBootId !== "");
   if (change && hasWaves(set, peekResource(state, RiskPolicy, RISK_POLICY_ID))) {
     const passed = slots.filter(({ wave }) => wave?.change === change.key).length;
-    const waves = countWaves(pending.length, members.length, change.isInert, passed);
+    const { maxUnavailable } = settingsOf(facts.cluster.metadata);
+    const limit = waveLimit(members.length, change.isInert, maxUnavailable);
+    const waves = countWaves(pending.length, limit, passed);
     return { ms: waves * turnMsOf(facts, "apply", 1), isInSequence: false };
   }
   const disruption = reboots
