@@ -77,6 +77,8 @@ class KvStore implements Store {
   /** The versionstamp of the revision key, as this process last read or wrote it. */
   #stamp: string | null = null;
   #hasKeyCheck = false;
+  /** The state of the disk after the last commit, if that failed. */
+  #refusal: DiskRefusal | undefined;
 
   constructor(
     kv: Deno.Kv,
@@ -204,9 +206,12 @@ class KvStore implements Store {
       atomic.set(EPOCHS, encodeEpochs(batch.epochs)).set(FORMAT_KEY, Uint8Array.of(FORMAT));
     }
     if (!this.#hasKeyCheck || batch.keyRotated) atomic.set(CHECK, this.#codec.seal(KEY_CHECK));
+    // The disk may become writable between a failed commit and its test.
+    const before = this.#refusal;
+    this.#refusal = undefined;
     const result = await atomic.commit().catch((error) => {
-      const refusal = this.#file === undefined ? undefined : findDiskRefusal(this.#file);
-      throw explainCommitError(this.#where, error, refusal);
+      if (this.#file !== undefined) this.#refusal = findDiskRefusal(this.#file);
+      throw explainCommitError(this.#where, error, this.#refusal ?? before);
     });
     if (!result.ok) {
       throw new CodedError(
