@@ -3,15 +3,17 @@
 
 // A cluster whose Talos is newer than the server gets a document that the server does not know.
 
-import { doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
-import { startPipeline } from "./site.ts";
+import { runCtl, startPipeline } from "./site.ts";
 
 const TALOS = "1.14.99";
 const labels = { [LABEL_CLUSTER]: CLUSTER };
@@ -23,10 +25,15 @@ function documentWith(fields: string): string {
 Deno.test("an unknown document reaches the machines after an Admin's acknowledgement, and is never shown", async () => {
   await using cleanup = new AsyncDisposableStack();
   const talosVersions = [{ version: TALOS, kubernetes: ["1.34.1"] }];
-  const site = await startPipeline(cleanup, { talosVersions }, { talosVersion: `v${TALOS}` });
+  const site = await startPipeline(cleanup, { talosVersions, risks: { automaticRollback: true } }, {
+    talosVersion: `v${TALOS}`,
+  });
   const { server: { state }, plane, worker, until } = site;
   await createCluster(site.admin.state, [plane.uuid], [worker.uuid], undefined, TALOS);
-  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
+  await putResource(state, ClusterMaintenance, {
+    id: CLUSTER,
+    spec: { controlPlaneWatch: "0s", networkTrial: "30s" },
+  });
   await site.settle();
   const ctl = async (args: string, input?: string): Promise<string> => {
     const { out, errors } = await site.ctl(args, input);
@@ -56,6 +63,25 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
     putResource(operator.state, RiskAcknowledgement, { id, labels, spec: {} }),
     /Admin/,
   );
+  const env = {
+    BATUTA_ENDPOINT: site.server.endpoint,
+    OMNI_SERVICE_ACCOUNT_KEY: operator.serviceKey,
+    XDG_CONFIG_HOME: site.server.directory,
+  };
+  for (
+    const command of [
+      `cluster scale ${CLUSTER} --workers 0 --no-wait`,
+      `patch create other --cluster ${CLUSTER} --file -`,
+    ]
+  ) {
+    const { errors } = await runCtl(
+      `${command} --yes --accept-risk ${id}`.split(" "),
+      "machine: {sysctls: {a.b: c}}",
+      env,
+    );
+    match(errors, /Admin/, command);
+  }
+  deepEqual(listResources(state, RiskAcknowledgement), []);
   doesNotMatch(`${plane.config}${worker.config}`, /LabExample/);
   await ctl(`risk acknowledge ${id}`);
   await until(
@@ -74,4 +100,32 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   match(await ctl("get machineconfigdiffs -o yaml"), /LabExampleConfig/);
   match(await ctl("get talosversions"), /Batuta may be too old/);
   match(await ctl("doctor"), /Batuta may be too old/);
+  match(await ctl(`machine config ${worker.uuid}`), /LabExampleConfig/);
+  // An export is the patch itself, so it keeps the values.
+  const { out: template } = await site.ctl("template export");
+  match(template, /hush-3/);
+  match(await ctl("template diff -f -", template.replace("hush-3", "hush-4")), /LabExampleConfig/);
+
+  const breaking = "machine: {kubelet: {extraArgs: {max-podz: '200'}}}";
+  const pending = await heldRisk();
+  await store(`${breaking}\n---\n${documentWith("settings: {word: hush-5}")}`);
+  await until(
+    "the risk changes",
+    () =>
+      peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks.every((each) =>
+        each.id !== pending
+      ),
+  );
+  await ctl(`risk acknowledge ${await heldRisk()}`);
+  await until("the rollback", () => listResources(state, ConfigRollback)[0]?.spec.isComplete);
+  ok([plane, worker].every((each) => each.config?.includes("hush-2")));
+  match(await ctl(`explain cluster ${CLUSTER}`), /rolled back/);
+
+  const { management } = site.admin;
+  const bundle = await Array.fromAsync(management.getSupportBundle({ cluster: CLUSTER }));
+  const files = await unzip(Buffer.concat(bundle.map(({ bundleData }) => bundleData)));
+  for (const [name, bytes] of Object.entries(files)) {
+    doesNotMatch(new TextDecoder().decode(bytes), /hush/, name);
+  }
+  match(await ctl("audit"), /newer/);
 });
