@@ -14,10 +14,12 @@ import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../resources/labels.ts";
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
 import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
+import { asInCluster } from "./equivalence.ts";
 import {
   type Existing,
   keyOf,
   MACHINE_TYPES,
+  machineOfPatch,
   ofType,
   type StoredResource,
   TEMPLATE_TYPES,
@@ -228,7 +230,7 @@ class Comparison {
 
   write(wanted: RenderedResource, { pinsVersions = false }: SyncOptions): void {
     const { metadata, protoSpec, source } = wanted;
-    const stored = this.#existing.get(keyOf(metadata));
+    const stored = asInCluster(this.#existing.get(keyOf(metadata)), metadata);
     const conflict = stored && this.#conflictOf(stored.metadata);
     const blocker = this.#blockerOf(metadata, stored?.metadata);
     if (conflict !== undefined) {
@@ -288,10 +290,9 @@ class Comparison {
       return void this.kept.push(metadata);
     }
     // A machine keeps its configuration until it has left, or it might reboot before its wipe.
-    const target = this.#leaving.get(targetOf(metadata.labels));
-    if (target === undefined || targetOf(metadata.labels) === this.#cluster) {
-      return this.#delete(metadata);
-    }
+    const scope = machineOfPatch(metadata) ?? targetOf(metadata.labels);
+    const target = this.#leaving.get(scope);
+    if (target === undefined || scope === this.#cluster) return this.#delete(metadata);
     this.#waitFor(target);
     const entry = this.record.get(keyOf(metadata));
     if (entry !== undefined) this.postponed.push(entry);

@@ -21,10 +21,11 @@ import { MachineSet } from "../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_FROM_TEMPLATE,
   LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE,
 } from "../resources/labels.ts";
-import { typeOf } from "./existing.ts";
+import { machineOfPatch, type StoredResource, typeOf } from "./existing.ts";
 import { NAME_ANNOTATION, RESERVED_PREFIX, targetOf } from "./ids.ts";
 import type { Pairs } from "./model.ts";
 
@@ -77,6 +78,22 @@ function labelsOf({ labels }: Metadata): Pairs {
     !key.startsWith(RESERVED_PREFIX) || key === LABEL_CLUSTER || key === LABEL_MACHINE
   );
   return { ...Object.fromEntries(counted), [RESERVED_PREFIX]: targetOf(labels) };
+}
+
+/**
+ * Gives a machine's own patch the scope of the template's patch for that machine. A sync then leaves
+ * an equal patch alone, and moves a changed patch into the cluster.
+ */
+export function asInCluster(
+  stored: StoredResource | undefined,
+  { labels: wanted }: Metadata,
+): StoredResource | undefined {
+  const machine = stored && machineOfPatch(stored.metadata);
+  if (!stored || machine === undefined || machine !== wanted[LABEL_CLUSTER_MACHINE]) return stored;
+  const { [LABEL_MACHINE]: _, ...labels } = stored.metadata.labels;
+  const scope = Object.entries(wanted).filter(([key]) => key.startsWith(RESERVED_PREFIX));
+  const metadata = { ...stored.metadata, labels: { ...labels, ...Object.fromEntries(scope) } };
+  return { ...stored, metadata };
 }
 
 /** The mark of a template is written with the cluster's next change. */

@@ -4,7 +4,14 @@
 
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { codeOf } from "../base/errors.ts";
-import { type Kind, type Ref, refOf, type Resource, type ResourceType } from "../cosi/resource.ts";
+import {
+  type Kind,
+  type Metadata,
+  type Ref,
+  refOf,
+  type Resource,
+  type ResourceType,
+} from "../cosi/resource.ts";
 import type { ResourceDraft, Selection } from "../cosi/state/state.ts";
 import { selectionOf } from "../cosi/typed.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
@@ -14,7 +21,7 @@ import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
-import { LABEL_CLUSTER } from "../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../resources/labels.ts";
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
 import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
@@ -77,6 +84,13 @@ export function ofType<T extends ResourceType>(existing: Existing, type: T): Res
   return all.filter(({ metadata }) => metadata.type === type.type) as Resource<T>[];
 }
 
+/** The machine of a patch that follows it into any cluster, such as one made while it was free. */
+export function machineOfPatch({ type, labels }: Metadata): string | undefined {
+  return type === ConfigPatch.type && !(LABEL_CLUSTER in labels)
+    ? labels[LABEL_MACHINE]
+    : undefined;
+}
+
 /** `omnictl` compresses large patches and manifests. A remote state sends their text as YAML. */
 function storedOf(raw: ResourceDraft, decompress: Decompress | undefined): StoredResource {
   const { metadata, protoSpec } = raw;
@@ -94,7 +108,8 @@ function storedOf(raw: ResourceDraft, decompress: Decompress | undefined): Store
 }
 
 /**
- * Reads the resources of a cluster, and any others that have the ID of one of `resources`.
+ * Reads the resources of a cluster, any others that have the ID of one of `resources`, and the
+ * members' own patches that the last synced template had.
  *
  * @param decompress Needed only for a state in the same process.
  */
@@ -123,7 +138,12 @@ export async function readExisting(
       MACHINE_TYPES.map((type) => refOf(type, id))
     ),
   ];
-  const unread = [...new Map(wanted.map((ref) => [keyOf(ref), ref])).values()]
+  const asked = new Set([...existing.keys(), ...wanted.map(keyOf)]);
+  const recorded = ofType(existing, ClusterTemplateRecord).flatMap(({ spec }) => spec.entries)
+    .filter((entry) => entry.type === ConfigPatch.type && !asked.has(keyOf(entry)))
+    .map(({ id }) => refOf(ConfigPatch, id));
+  const members = new Set(ofType(existing, MachineSetNode).map(({ metadata }) => metadata.id));
+  const unread = [...new Map([...wanted, ...recorded].map((ref) => [keyOf(ref), ref])).values()]
     .filter((ref) => !existing.has(keyOf(ref)));
   // A role on one cluster cannot read other resources. Creating one that exists is refused.
   for (const [type, refs] of Map.groupBy(unread, ({ type }) => type)) {
@@ -137,6 +157,10 @@ export async function readExisting(
       throw error;
     });
     all.filter(({ metadata }) => ids.has(metadata.id)).forEach(add);
+  }
+  for (const key of recorded.map(keyOf)) {
+    const stored = existing.get(key);
+    if (stored && !members.has(machineOfPatch(stored.metadata) ?? "")) existing.delete(key);
   }
   return existing;
 }

@@ -37,7 +37,7 @@ import { MachineInstallDiskConfig } from "../resources/machine/machine_install_d
 import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
 import { installDiskOf } from "../talos/config/patch/forbidden.ts";
-import { type Existing, keyOf, ofType, typeOf } from "./existing.ts";
+import { type Existing, keyOf, machineOfPatch, ofType, typeOf } from "./existing.ts";
 import {
   DEFAULT_WORKERS_NAME,
   FIRST_CLUSTER_WEIGHT,
@@ -125,10 +125,12 @@ class Exporter {
     this.#scope = { [LABEL_CLUSTER]: cluster };
     for (const resource of existing.values()) {
       const { type, labels, owner, phase } = resource.metadata;
-      if (labels[LABEL_CLUSTER] !== cluster || owner !== "" || phase !== "running") continue;
+      const machine = machineOfPatch(resource.metadata);
+      if (labels[LABEL_CLUSTER] !== cluster && machine === undefined) continue;
+      if (owner !== "" || phase !== "running") continue;
       if (type === MachineSetNode.type || type === Cluster.type) continue;
       this.left.set(keyOf(resource.metadata), resource.metadata);
-      const key = keyOf({ type, id: targetOf(labels) });
+      const key = keyOf({ type, id: machine ?? targetOf(labels) });
       const group = this.#byTarget.get(key) ?? [];
       this.#byTarget.set(key, group);
       group.push(resource);
@@ -165,7 +167,8 @@ class Exporter {
       scope,
       ({ metadata, spec }) =>
         (!(LABEL_DISABLED in metadata.labels) || this.#isOfTemplate(metadata)) &&
-        !(LABEL_MACHINE in metadata.labels) && spec.data.trim() !== "",
+        (!(LABEL_MACHINE in metadata.labels) || machineOfPatch(metadata) !== undefined) &&
+        spec.data.trim() !== "",
     );
     for (const { metadata: { id, labels } } of patches) {
       if (LABEL_DISABLED in labels) this.disabled.push(id);

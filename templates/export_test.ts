@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match } from "node:assert/strict";
+import { deepStrictEqual, match, rejects } from "node:assert/strict";
 import type { ResourceType } from "../cosi/resource.ts";
 import { type Content, draftOf, newMetadata } from "../cosi/typed.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
@@ -115,4 +115,46 @@ Deno.test("an export has hand-made manifests and extensions, and its sync takes 
     "zfs",
   ]]);
   deepStrictEqual(await exported(state), text);
+});
+
+/** A cluster whose machine got a patch while it was free, after a sync of its export. */
+async function syncWithMachinePatch() {
+  const state = createCluster();
+  const draft = (owner: string) =>
+    draftOf(ConfigPatch, newMetadata(ConfigPatch, "900-own"), {
+      spec: { data: "machine: {nodeLabels: {rack: b}}" },
+      labels: { [label.LABEL_MACHINE]: owner },
+    });
+  const without = await exported(state);
+  state.put(draft(machine(1)));
+  const existing = await readExisting(state, { cluster: "c", resources: [draft(machine(1))] });
+  const text = writeTemplate(exportTemplate("c", existing).documents);
+  const { isInSync } = await state.sync(text);
+  const patchChanges = async (template: string) =>
+    (await state.sync(template)).changes.filter(({ resource }) =>
+      resource.metadata.id === "900-own"
+    )
+      .map(({ verb, resource: { metadata: { labels } } }) => [verb, labels]);
+  const giveTo = (owner: string) => state.put(draft(owner));
+  return { text, without, isInSync, patchChanges, giveTo };
+}
+
+Deno.test("a patch from before a machine joined is exported, and an edit moves it into the cluster", async () => {
+  const { text, isInSync, patchChanges } = await syncWithMachinePatch();
+  match(text, /rack: b/);
+  deepStrictEqual(isInSync, true);
+  deepStrictEqual(await patchChanges(text.replace("rack: b", "rack: c")), [
+    ["update", { ...OF_CLUSTER, [label.LABEL_CLUSTER_MACHINE]: machine(1) }],
+  ]);
+});
+
+Deno.test("a template deletes a machine's patch that it had, unless the machine is not a member", async () => {
+  const own = await syncWithMachinePatch();
+  deepStrictEqual(await own.patchChanges(own.without), [
+    ["delete", { [label.LABEL_MACHINE]: machine(1) }],
+  ]);
+  const other = await syncWithMachinePatch();
+  other.giveTo(machine(2));
+  await rejects(other.patchChanges(other.text), /already exists outside the cluster/);
+  deepStrictEqual(await other.patchChanges(other.without), []);
 });

@@ -3,11 +3,12 @@
 /** `batuta ctl template export`. @module */
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import { findResources, selectionOf } from "../../../cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
-import { type Existing, ofType, readExisting } from "../../../templates/existing.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { machineOfPatch, readExisting } from "../../../templates/existing.ts";
 import { type ExportOptions, exportTemplate } from "../../../templates/export.ts";
 import { writeTemplate } from "../../../templates/write.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -26,18 +27,18 @@ interface ExportCommandOptions extends ConnectOptions, OutputOptions, ExportOpti
 }
 
 /** The patches that the cluster's machines have in any cluster, as far as the user may see them. */
-async function listMachinePatches(state: State, existing: Existing) {
-  const members = new Set(ofType(existing, MachineSetNode).map(({ metadata }) => metadata.id));
+async function listMachinePatches(state: State, cluster: string): Promise<ResourceDraft[]> {
+  const nodes = await findResources(
+    state,
+    MachineSetNode,
+    selectionOf({ [LABEL_CLUSTER]: cluster }),
+  );
+  const members = new Set(nodes.map(({ metadata }) => metadata.id));
   const patches = await state.list(ConfigPatch).catch((error) => {
     if (codeOf(error) !== "permissionDenied") throw error;
     return [];
   });
-  return patches.map(({ metadata }) => metadata)
-    .filter(({ labels }) => members.has(labels[LABEL_MACHINE] ?? "") && !(LABEL_CLUSTER in labels))
-    .map(({ id }) => ({
-      name: `ConfigPatch "${id}"`,
-      reason: "it belongs to a machine, and applies in any cluster of this server",
-    }));
+  return patches.filter(({ metadata }) => members.has(machineOfPatch(metadata) ?? ""));
 }
 
 /** Prints the template of a cluster, or saves it. The file is private: patches may hold passwords. */
@@ -57,12 +58,8 @@ export async function runExport(
   }
   const { documents, skipped, disabled } = await withState(options, async (state) => {
     const cluster = await getCluster(state, word ?? options.cluster);
-    const existing = await readExisting(state, { cluster });
-    const exported = exportTemplate(cluster, existing, options);
-    return {
-      ...exported,
-      skipped: [...exported.skipped, ...await listMachinePatches(state, existing)],
-    };
+    const resources = await listMachinePatches(state, cluster);
+    return exportTemplate(cluster, await readExisting(state, { cluster, resources }), options);
   });
   for (const { name, reason } of skipped) {
     console.error(`batuta: warning: the template omits ${name}, because ${reason}`);
