@@ -161,7 +161,7 @@ async function takeDown(
 
 /** What happens to etcd and the Kubernetes API without this control plane, and why it must stay. */
 async function judgeEtcd(operation: Operation): Promise<{ effects: string[]; risk?: string }> {
-  const { all, left: remaining, risk } = await countVoters(operation);
+  const { all, left: remaining, busy, risk } = await countVoters(operation);
   const left = remaining.length;
   if (risk === undefined && faultTolerance(all) > 0) {
     const effect = `etcd keeps its quorum, with ${left} of ${all} members`;
@@ -171,12 +171,15 @@ async function judgeEtcd(operation: Operation): Promise<{ effects: string[]; ris
       : { effects: [effect, "the Kubernetes API stops until it is back"], risk: outage };
   }
   const effects = ["etcd and the Kubernetes API stop until it is back"];
+  const why = busy > 0
+    ? ", while a rollout or a reboot of another control plane is in progress"
+    : "";
   // With one control plane, downtime cannot be avoided. With several, the operator can wait.
   return all === 1 ? { effects } : {
     effects,
     risk: risk && isQuorum(left, all)
       ? risk.message
-      : `etcd of cluster "${operation.cluster}" would have no quorum, with ${left} of ${all} members`,
+      : `etcd of cluster "${operation.cluster}" would have no quorum, with ${left} of ${all} members${why}`,
   };
 }
 

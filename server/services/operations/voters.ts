@@ -45,7 +45,13 @@ export function hasMember({ state, id, cluster = "" }: QuorumContext): boolean {
 export async function countVoters(
   { state, talos, id, cluster = "", call }: QuorumContext,
 ): Promise<
-  { readonly all: number; readonly left: readonly string[]; readonly risk: Reason | undefined }
+  {
+    readonly all: number;
+    readonly left: readonly string[];
+    /** How many other voters answer, but count as down because an operation is changing them. */
+    readonly busy: number;
+    readonly risk: Reason | undefined;
+  }
 > {
   const planes = listResources(state, ClusterMachine, {
     [LABEL_CLUSTER]: cluster,
@@ -76,10 +82,11 @@ export async function countVoters(
   };
   const survey = await trySurveyEtcd(hasty, targets, call.signal);
   const voters = survey?.members.filter(({ isLearner }) => !isLearner);
+  const alive = (voters ?? []).flatMap((member) => survey?.alive.get(member.id)?.machineId ?? []);
   return {
     all: (voters ?? planes).length,
-    left: (voters ?? []).flatMap((member) => survey?.alive.get(member.id)?.machineId ?? [])
-      .filter((machine) => !away.includes(machine)),
+    left: alive.filter((machine) => !away.includes(machine)),
+    busy: alive.filter((machine) => machine !== id && away.includes(machine)).length,
     risk: findQuorumRisk(survey, { reboots: id }, away),
   };
 }
