@@ -18,7 +18,7 @@ import { backupCommand } from "./backup/command.ts";
 import { clusterCommand } from "./cluster/command.ts";
 import { diskCommand } from "./disk/command.ts";
 import { doctorCommand } from "./doctor/command.ts";
-import { EVERYDAY_TASKS } from "./everyday.ts";
+import { EVERYDAY_TASKS, RISK_NOTE } from "./everyday.ts";
 import { explainCommand } from "./explain/command.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
 import { formatExamples, type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
@@ -171,6 +171,6 @@ export function ctlCommand(only = ""): CommandUnknownOpts {
     ctl.addCommand(command, { hidden: FORMER.includes(command.name()) });
   }
   finish(withShortHelp(ctl, SHORT_HELP))
-    .addHelpText("after", formatExamples("Everyday tasks", EVERYDAY_TASKS));
+    .addHelpText("after", `${formatExamples("Everyday tasks", EVERYDAY_TASKS)}\n${RISK_NOTE}`);
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -78,7 +78,7 @@ Deno.test("the help and the manual name every everyday task", () => {
     const words = line.split(" ");
     const usage = helpOf(`${words.slice(0, 3).join(" ")} --help`);
     for (const flag of words.filter((word) => word.startsWith("--"))) {
-      ok(usage.includes(`${flag} <`), line);
+      ok(new RegExp(`^  (?:-\\w, )?${flag} `, "m").test(usage), line);
     }
   }
 });

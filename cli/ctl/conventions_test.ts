@@ -22,6 +22,7 @@ const FOR_OTHER_PROGRAMS = [
   "autoscaler",
   "cluster export",
   "completion",
+  "context ca",
   "kubeconfig",
   "kubetoken get",
   "support",

@@ -15,13 +15,18 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["machine configuration", "machine config MACHINE"],
   ["add a worker", "cluster scale CLUSTER --add MACHINE"],
   ["move a worker to another set", "machine move MACHINE --to SET"],
-  ["replace a dead machine", "machine replace MACHINE --with SPARE"],
+  ["replace a dead machine", "machine replace MACHINE --with SPARE --release"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
   ["why a node is not ready", "explain MACHINE"],
   ["restore etcd", "backup restore CLUSTER latest"],
   ["read access", "user create EMAIL --role Reader"],
-  ["API token for curl", "serviceaccount create ci --role Reader; serviceaccount token create ci"],
+  ["API token for curl", "serviceaccount token create ACCOUNT (its help shows curl and Node.js)"],
 ];
+
+/** Follows the tasks: the first static IP or host name of a running node meets this check. */
+export const RISK_NOTE = `
+A risky change, such as a new IP or host name of a running node, asks on a terminal.
+In a script, get the risk's ID with --dry-run, and pass it with --accept-risk.`;
 
 /** How to get the manifests of Cilium. Talos lets no pod load kernel modules or mount cgroups. */
 export const CILIUM_EXAMPLE = `

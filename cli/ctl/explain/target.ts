@@ -7,6 +7,7 @@ import { findNearest } from "../../../base/nearest.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { resolveMachine } from "../machine/name.ts";
 
@@ -24,6 +25,15 @@ export async function findTarget(
     return ["machine", await resolveMachine(state, name)];
   } catch (error) {
     if (codeOf(error) !== "notFound") throw error;
+  }
+  const statuses = await findResources(state, KubernetesStatus);
+  const owner = statuses.find(({ spec }) => spec.nodes.some(({ nodename }) => nodename === name));
+  if (owner !== undefined) {
+    throw new CodedError(
+      "notFound",
+      `Node "${name}" of cluster "${owner.metadata.id}" has the name of no machine; after a ` +
+        "rename, the server deletes the old Node once it has been silent for 10 minutes",
+    );
   }
   const machines = await findResources(state, MachineStatus);
   const hosts = machines.map(({ spec }) => spec.network?.hostname ?? "");

@@ -43,6 +43,9 @@ export function contextCommand(): CommandUnknownOpts {
       .argument("<name>", "context name")
       .argument("<url>", "URL of the server's API")
       .action(async (name, url, options) => (await load()).runCreate(name, url, options)),
+    new Command("ca").description("print the CA certificate of a context, for curl or Node.js")
+      .argument("[context]", "context name (default: the current one)")
+      .action(async (name) => (await load()).runCa(name)),
     new Command("rename").description("rename a context")
       .argument("<context>", "context name")
       .argument("<name>", "new name")

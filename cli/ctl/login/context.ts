@@ -11,6 +11,7 @@ import { selectServer, serverOfUrl } from "../endpoint.ts";
 import { printRows, timeOf } from "../output/rows.ts";
 import {
   findContextOf,
+  getCa,
   getContext,
   readContexts,
   updateContexts,
@@ -46,6 +47,11 @@ export function runUse(name: string): void {
   updateContexts((before) => ({ ...before, current: getContext(name, before).server }));
   writeOutput(`context "${name}" is the current one, for ${server}\n`);
   warnOfOverride();
+}
+
+/** Prints the CA that `login` or `context create` saved. */
+export function runCa(name: string | undefined): void {
+  writeOutput(`${getCa(name).trimEnd()}\n`);
 }
 
 /** Saves a server without logging in. */

@@ -116,6 +116,20 @@ export function getContext(name: string, { contexts } = readContexts()): Context
   throw new CodedError("notFound", `Cannot find context "${name}"; ${advice}`);
 }
 
+/** The saved CA of a context, by default of the current one. */
+export function getCa(name: string | undefined, saved = readContexts()): string {
+  const context = name === undefined
+    ? findContextOf(saved.current ?? "", saved)
+    : getContext(name, saved);
+  if (context?.ca) return context.ca;
+  throw new CodedError(
+    "notFound",
+    context === undefined
+      ? 'Cannot find a current context; name one, or run "batuta ctl login URL"'
+      : `Context "${context.name}" has no CA of its own: it uses the system's CAs, so omit --cacert`,
+  );
+}
+
 /** Throws unless the name is valid, and free or already that of this server. */
 export function checkContextName(name: string, server: string, { contexts }: Contexts): void {
   if (!/^\w[\w.@-]{0,252}$/.test(name)) {

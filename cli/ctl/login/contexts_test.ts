@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { type Contexts, getContext, parseContexts, withContext } from "./contexts.ts";
+import { type Contexts, getCa, getContext, parseContexts, withContext } from "./contexts.ts";
 
 const KEY = { identity: "ann@example.org", armored: "secret", untilMs: 1 };
 
@@ -53,4 +53,12 @@ Deno.test("a damaged file is reported without its content", () => {
     () => parseContexts('{"servers": secret', "logins.json"),
     ({ message }) => /"logins.json".*not valid JSON/.test(message) && !/secret/.test(message),
   );
+});
+
+Deno.test("the CA is that of the named or the current context", () => {
+  const saved = withContext(RELEASED, "https://c:1", { name: "public" });
+  strictEqual(getCa(undefined, RELEASED), "B");
+  strictEqual(getCa("a.test-8443", saved), "B");
+  throws(() => getCa("public", saved), /has no CA of its own/);
+  throws(() => getCa(undefined, { contexts: [] }), /batuta ctl login URL/);
 });

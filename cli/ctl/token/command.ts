@@ -11,12 +11,16 @@ import { outputOption } from "../output/formats.ts";
 export const API_EXAMPLE = `
 Call the JSON API with a token:
   batuta ctl serviceaccount create ci --role Reader --no-key
-  TOKEN=$(batuta ctl serviceaccount token create ci)
-  curl -H "Authorization: Bearer $TOKEN" https://SERVER/api/v1/resources/clusters
+  export TOKEN=$(batuta ctl serviceaccount token create ci)
+  batuta ctl context ca > ca.pem
+  curl --cacert ca.pem -H "Authorization: Bearer $TOKEN" https://SERVER/api/v1/resources/clusters
 
-/api/v1/openapi.json lists the routes. The npm package exports a TypeScript client
-as "batuta/client". With a private CA, pass --cacert FILE to curl, and set
-NODE_EXTRA_CA_CERTS=FILE for Node.js.`;
+Use the TypeScript client of the npm package, with NODE_EXTRA_CA_CERTS=ca.pem:
+  import { createClient } from "batuta/client";
+  const client = createClient({ url: "https://SERVER", token: process.env.TOKEN });
+  console.log(await client.list("clusters"));
+
+A server with a public certificate needs no ca.pem. /api/v1/openapi.json lists the routes.`;
 
 /** The command `token`. */
 export function tokenCommand(): CommandUnknownOpts {

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { rejects } from "node:assert/strict";
+import type { State } from "../../../cosi/state/state.ts";
+import { draftOf, newMetadata } from "../../../cosi/typed.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { TestState } from "../../../templates/testing.ts";
+import { findTarget } from "./target.ts";
+
+Deno.test("the old Node of a renamed machine is told from an unknown name", async () => {
+  const stored = new TestState();
+  const spec = { nodes: [{ nodename: "old" }] };
+  stored.put(draftOf(KubernetesStatus, newMetadata(KubernetesStatus, "c"), { spec }));
+  const state = stored as unknown as State;
+  await rejects(
+    findTarget(state, "old", undefined),
+    /Node "old" of cluster "c" has the name of no/,
+  );
+  await rejects(findTarget(state, "other", undefined), /Cannot find a cluster or machine/);
+});
