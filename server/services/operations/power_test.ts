@@ -158,3 +158,17 @@ Deno.test("a machine that Talos reports ready is healthy only after its API serv
   match((await checkAfter(1_000)).reason, /stabilization period/);
   deepStrictEqual((await checkAfter(25_000)).passed, true);
 });
+
+Deno.test("a refusal says so if a control plane answers but counts as down", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { operations } = await startCluster(cleanup, {
+    rebooted: [],
+    serving: [1, 2, 3],
+    clock: systemClock,
+  });
+  await operations.reboot({ machine: idOf(2), force: true });
+  await rejects(
+    operations.reboot({ machine: idOf(3), dryRun: true }),
+    /with 1 of 3 members, while a rollout or a reboot of another control plane/,
+  );
+});
