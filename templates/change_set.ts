@@ -74,8 +74,8 @@ export interface SyncOptions {
   readonly pinsVersions?: boolean;
 }
 
-/** The workers that change their set in place, and their new sets. */
-type Moves = Readonly<Record<"machines" | "sets", Set<string>>>;
+/** The workers that change their set in place, and their new and old sets. */
+type Moves = Readonly<Record<"machines" | "sets" | "oldSets", Set<string>>>;
 
 function isRunning({ phase }: Metadata): boolean {
   return phase === "running";
@@ -106,12 +106,14 @@ function releaseOf({ metadata, protoSpec }: StoredResource): TemplateChange[] {
  * Creates and updates come before deletions, so that a cluster grows before it shrinks. The changes
  * of all patches are adjacent, so that the server commits them together: a renumbered patch must
  * never apply twice or not at all. For the same reason, moved machines are among the patches, which
- * may follow them to their new set.
+ * may follow them to their new set. So is the new size of their old set, which would else refill.
  */
 function rankOf({ verb, resource: { metadata } }: TemplateChange, moved: Moves): number {
   const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
   if (metadata.type === MachineSetNode.type && moved.machines.has(metadata.id)) return patchRank;
   if (metadata.type === MachineSet.type && moved.sets.has(metadata.id)) return patchRank - 0.5;
+  const isOldSet = metadata.type === MachineSet.type && moved.oldSets.has(metadata.id);
+  if (isOldSet && verb === "update") return patchRank;
   const rank = TEMPLATE_TYPES.indexOf(typeOf(metadata));
   const isLate = verb === "delete" && metadata.type !== ConfigPatch.type;
   return isLate ? 2 * TEMPLATE_TYPES.length - rank : rank;
@@ -120,7 +122,7 @@ function rankOf({ verb, resource: { metadata } }: TemplateChange, moved: Moves):
 class Comparison {
   readonly changes: TemplateChange[] = [];
   readonly wipes: Wipe[] = [];
-  readonly moved: Moves = { machines: new Set(), sets: new Set() };
+  readonly moved: Moves = { machines: new Set(), sets: new Set(), oldSets: new Set() };
   readonly kept: Ref[] = [];
   readonly waitsFor = new Map<string, Metadata>();
   readonly faults: Fault[] = [];
@@ -192,6 +194,7 @@ class Comparison {
       if (listedIn !== undefined && this.#moves(metadata, listedIn)) {
         this.moved.machines.add(metadata.id);
         this.moved.sets.add(listedIn);
+        this.moved.oldSets.add(set);
         continue;
       }
       const isKept = listedIn === set && isRemovalCancelable(metadata);

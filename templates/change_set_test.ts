@@ -286,3 +286,17 @@ Deno.test("listing a leaving machine again cancels its removal, until that is to
   const late = await state.plan(BASE);
   deepStrictEqual([lines(late), late.waitsFor.map(({ id }) => id)], [[], [machine(2)]]);
 });
+
+Deno.test("a class set shrinks next to the move of its worker, so that it takes no other machine", async () => {
+  const pool = (size: number) => `---\nkind: Workers\nmachineClass: {name: any, size: ${size}}\n`;
+  const state = await synced(BASE);
+  await state.sync(CLUSTER + CONTROL_PLANE + pool(2));
+  const named = `${WORKERS}name: big\n`;
+  const other = `${pool(1)}name: another\n`;
+  deepStrictEqual(lines(await state.plan(CLUSTER + CONTROL_PLANE + pool(1) + named + other)), [
+    "create MachineSet c-big",
+    "update MachineSet c-workers",
+    "update MachineSetNode m2",
+    "create MachineSet c-another",
+  ]);
+});

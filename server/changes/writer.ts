@@ -20,9 +20,11 @@ import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import { describeRef } from "../../cosi/state/rules.ts";
 import type { ResourceDraft, State } from "../../cosi/state/state.ts";
 import type { Problem } from "../../proto/gen/batuta/preview_pb.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { isMove } from "../../resources/cluster/node_move_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { hasSameContent } from "../api/dry_run.ts";
 import { createRemovals } from "../api/removals.ts";
 import { problemOf } from "../view/preview/reply.ts";
@@ -108,18 +110,27 @@ async function writeAll(run: Run, steps: readonly Step[]): Promise<WriteResult> 
 /**
  * Consecutive config patches are submitted together, so that they share a commit and machines do
  * not get the configurations in between. No rule of a patch depends on another patch. New values of
- * secrets, and moves between sets, join them. New secrets come first, because a patch is refused without its secrets.
+ * secrets, moves between sets and the updates of the old sets join them. New secrets come first,
+ * because a patch is refused without its secrets.
  */
 function batchesOf(steps: readonly Step[]): Step[][] {
   const batches: Step[][] = [];
   const patches = new Set<string>();
   const isNewSecret = ({ ref, replaced }: Step) => isDecryptedSecret(ref) && replaced === undefined;
   const newSecrets = steps.filter(isNewSecret);
+  const moves = new Set(
+    steps.filter(({ ref, replaced, draft }) =>
+      ref.type === MachineSetNode.type && isMove(replaced?.metadata, draft?.metadata)
+    ),
+  );
+  const setsOf = (side: "replaced" | "draft") =>
+    new Set([...moves].map((step) => step[side]?.metadata.labels[LABEL_MACHINE_SET]));
+  // The rules of a move read its new set, so that is written first.
+  const oldSets = setsOf("replaced").difference(setsOf("draft"));
   if (newSecrets.length > 0) batches.push(newSecrets);
   for (const step of steps.filter((step) => !isNewSecret(step))) {
-    const isPatch = step.ref.type === ConfigPatch.type ||
-      step.ref.type === MachineSetNode.type &&
-        isMove(step.replaced?.metadata, step.draft?.metadata) ||
+    const isPatch = step.ref.type === ConfigPatch.type || moves.has(step) ||
+      step.ref.type === MachineSet.type && step.draft !== undefined && oldSets.has(step.ref.id) ||
       isDecryptedSecret(step.ref) && step.draft !== undefined;
     if (!isPatch || patches.has(step.ref.id)) patches.clear();
     if (patches.size === 0) batches.push([]);

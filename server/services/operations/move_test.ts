@@ -105,3 +105,16 @@ Deno.test("a worker that has failed its health gate may move, although it holds 
   await putResource(site.state, HealthGateFailure, { id: MACHINE, spec: {} });
   strictEqual(await site.apply(node("a-new")), "");
 });
+
+Deno.test("a move shares its commit with the new size of the set that the worker leaves", async () => {
+  await using site = await start();
+  const sized = (machineCount: number) =>
+    put(MachineSet, "a-old", {
+      spec: { machineAllocation: { name: "any", machineCount } },
+      labels: WORKER,
+    });
+  strictEqual(await site.apply(sized(2)), "");
+  site.commits.length = 0;
+  strictEqual(await site.apply(node("a-new"), sized(1)), "");
+  deepStrictEqual(site.commits, [2]);
+});
