@@ -12,12 +12,13 @@
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { derived, type FactsOf, many, one, parent, siblings } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { compilePatch } from "../../../lang/yaml/variables.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { listedSecrets } from "../../../resources/config/config_secret.ts";
@@ -34,6 +35,7 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { enableReferences } from "../../../talos/config/secret_values.ts";
 
 type Patch = Resource<typeof ConfigPatch>;
@@ -47,6 +49,13 @@ const PATCHES = {
 const INPUTS = {
   ...PATCHES,
   assignment: one(MachineAssignment),
+  /** The commit of a move may take the patches from the old set, which the ClusterMachine still names. */
+  isMoving: derived(
+    { node: one(MachineSetNode) },
+    ({ node }, { metadata: { labels } }) =>
+      node?.metadata.phase === "running" &&
+      node.metadata.labels[LABEL_MACHINE_SET] !== labels[LABEL_MACHINE_SET],
+  ),
   /** In a cluster without a pattern or a pool, `$(machine:…)` is ordinary text. */
   hasSources: derived(
     { cluster: parent(Cluster, LABEL_CLUSTER), sets: siblings(MachineSet, LABEL_CLUSTER) },
@@ -78,6 +87,7 @@ export function planClusterMachineConfigPatches(
   facts: FactsOf<typeof INPUTS>,
   textOf: (patch: Patch) => string,
 ): Plan<typeof ClusterMachineConfigPatch> {
+  if (facts.isMoving) return wait(ClusterReason.WaitingForDependency("the machine's new set"));
   const { variables = {} } = currentAssignment(machine.metadata, facts.assignment) ?? {};
   const hasVariables = facts.hasSources || Object.keys(variables).length > 0;
   const missing = new Set<string>();

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { fakeResource, type MetadataInit } from "../../../cosi/testing.ts";
+import { fakeResource, type MetadataInit, startHarness } from "../../../cosi/testing.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -11,7 +13,10 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { patchesOf } from "./cluster_machine_config_patches.ts";
+import {
+  clusterMachineConfigPatchesController,
+  patchesOf,
+} from "./cluster_machine_config_patches.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const CLUSTER = { [LABEL_CLUSTER]: "c" };
@@ -69,4 +74,27 @@ Deno.test("patchesOf() leaves out patches that are disabled or being removed", (
     ]),
     ["300-kept"],
   );
+});
+
+Deno.test("a moved machine keeps its patches until its ClusterMachine is in the new set", async () => {
+  await using harness = startHarness(
+    clusterMachineConfigPatchesController({ textOf: ({ spec }) => spec.data }),
+  );
+  const inSet = (set: string) => ({ labels: { ...CLUSTER, [LABEL_MACHINE_SET]: set } });
+  const has = (id: string) =>
+    harness.eventually(
+      ClusterMachineConfigPatch,
+      ID,
+      ({ spec }) => deepStrictEqual(spec.patchIds, [id]),
+    );
+  await harness.create(ConfigPatch, "old", { data: "a" }, inSet("old"));
+  await harness.create(ClusterMachine, ID, {}, inSet("old"));
+  await has("old");
+  await harness.create(MachineSetNode, ID, {}, inSet("new"));
+  await harness.destroy(ConfigPatch, "old");
+  await harness.create(ConfigPatch, "new", { data: "a" }, inSet("new"));
+  await harness.settled();
+  await has("old");
+  await harness.update(ClusterMachine, ID, {}, inSet("new"));
+  await has("new");
 });
