@@ -22,6 +22,8 @@ export interface CachedKind {
   readonly type: string;
   /** Selects the resources to report; all by default. */
   readonly filter?: (resource: CachedResource) => boolean;
+  /** Lets the machine send only the resources with such an ID. An older Talos ignores it. */
+  readonly idRegexp?: string;
   /** A list that is refused or too large counts as absent, and does not end the other watches. */
   readonly isOptional?: boolean;
 }
@@ -239,7 +241,8 @@ class KindWatch implements CallEvents {
 const requests = new WeakMap<CachedKind, Uint8Array>();
 
 function requestOf(kind: CachedKind): Uint8Array {
-  const options = { bootstrapContents: true, aggregated: true };
+  const idQuery = kind.idRegexp === undefined ? undefined : { regexp: kind.idRegexp };
+  const options = { bootstrapContents: true, aggregated: true, idQuery };
   const request = requests.get(kind) ??
     toBinary(WatchRequestSchema, create(WatchRequestSchema, { ...kind, apiVersion: 1, options }));
   requests.set(kind, request);

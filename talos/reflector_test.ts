@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { create, toBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
 import { nextTick } from "../base/tick.ts";
-import { EventType, WatchResponseSchema } from "../proto/gen/cosi/resource_pb.ts";
+import {
+  EventType,
+  WatchRequestSchema,
+  WatchResponseSchema,
+} from "../proto/gen/cosi/resource_pb.ts";
 import type { CallEvents } from "../rpc/grpc/client_call.ts";
 import { type EventHandler, reflectMachine, type ReflectorEvent } from "./reflector.ts";
 
 /** Caches a fake machine whose watch events the test controls. */
 async function follow(...types: string[]) {
-  const watches: { events: CallEvents; state: string }[] = [];
-  const subscribe = (_path: string, _request: Uint8Array, events: CallEvents) => {
-    const watch = { events, state: "open" };
+  const watches: { events: CallEvents; state: string; request: Uint8Array }[] = [];
+  const subscribe = (_path: string, request: Uint8Array, events: CallEvents) => {
+    const watch = { events, state: "open", request };
     watches.push(watch);
     const set = (state: string) => () => void (watch.state = state);
     return { pause: set("paused"), resume: set("open"), cancel: set("cancelled") };
@@ -25,6 +29,7 @@ async function follow(...types: string[]) {
     namespace: "runtime",
     type,
     isOptional: type === "Optional",
+    ...type === "Large" && { idRegexp: "^one$" },
   }));
   const ended = reflectMachine(
     { connect: () => Promise.resolve(), subscribe },
@@ -152,4 +157,14 @@ Deno.test("reflectMachine() delivers changes while an added type is still being 
   stop.abort();
   await ended;
   deepStrictEqual(watches.map(({ state }) => state), ["cancelled", "cancelled"]);
+});
+
+Deno.test("reflectMachine() lets the machine select the resources of a large type", async () => {
+  const { watches, stop, ended } = await follow("Large", "Other");
+  deepStrictEqual(
+    watches.map(({ request }) => fromBinary(WatchRequestSchema, request).options?.idQuery?.regexp),
+    ["^one$", undefined],
+  );
+  stop.abort();
+  await ended;
 });

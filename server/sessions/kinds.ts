@@ -37,7 +37,8 @@ export const CACHED_KINDS: readonly CachedKind[] = CACHED_TYPES.map(({ type }) =
   type,
   namespace: namespaceOf(type),
   // In maintenance mode, Talos may refuse to show its configuration.
-  ...type === TalosConfigHash.type && { isOptional: true, filter: ({ id }) => id === "v1alpha1" },
+  ...type === TalosConfigHash.type &&
+    { isOptional: true, idRegexp: "^v1alpha1$", filter: ({ id }) => id === "v1alpha1" },
 }));
 
 /** Talos reads these from the firmware and its image, once per boot. */
