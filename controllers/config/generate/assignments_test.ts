@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { TimestampSchema } from "@bufbuild/protobuf/wkt";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { fakeResource } from "../../../cosi/testing.ts";
 import {
   type Content,
   draftOf,
@@ -19,7 +22,11 @@ import { variableSourceProblem } from "../../../resources/config/assignment_rule
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
+import {
+  currentAssignment,
+  MachineAssignment,
+  membershipOf,
+} from "../../../resources/config/machine_assignment.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
 import {
   ANNOTATION_ADDRESS_POOL as POOL,
@@ -162,4 +169,17 @@ Deno.test("a pattern needs one number in its first label", () => {
   }
   strictEqual(variableSourceProblem(PATTERN, " {cluster}-{nnn}.example.org\n"), undefined);
   match(variableSourceProblem(`${POOL}.hostname`, "10.0.0.1/24") ?? "", /other than hostname/);
+});
+
+Deno.test("a machine keeps its values in another set, but not in a later stay", () => {
+  const member = (set: string, seconds: bigint) => ({
+    ...newMetadata(ClusterMachine, "m"),
+    labels: { [LABEL_CLUSTER]: "a", [LABEL_MACHINE_SET]: set },
+    created: create(TimestampSchema, { seconds }),
+  });
+  const variables = { hostname: "w-01" };
+  const membership = membershipOf(member("a-w", 11n));
+  const stored = fakeResource(MachineAssignment, "m", { cluster: "a", membership, variables });
+  deepStrictEqual(currentAssignment(member("a-gpu", 11n), stored)?.variables, variables);
+  strictEqual(currentAssignment(member("a-gpu", 1n), stored), undefined);
 });
