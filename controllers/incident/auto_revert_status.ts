@@ -27,6 +27,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { isAs, revertOf } from "../changes/revert.ts";
+import { RiskReason } from "../../resources/reasons/risk.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../changes/port.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
@@ -138,7 +139,9 @@ async function revert(
   const actor = { account: "server", purpose: "automatic revert", signal } as const;
   // Without `risks.requireAcknowledgement` a risk is only a warning, which nobody would read here.
   const { preview } = await changes.plan([change], actor);
-  const risk = preview?.risks.find(({ isExisting }) => !isExisting);
+  // Drift is always pending, but only this change would undo it.
+  const risk = preview?.risks
+    .find(({ isExisting, code }) => !isExisting || code === RiskReason.ConfigDrift.code);
   if (risk !== undefined) return `the revert has a risk: ${risk.message}`;
   const { plan, failure } = await changes.apply([change], {
     ...actor,

@@ -150,3 +150,8 @@ Deno.test("a revert takes no risk, also on a server that only warns of risks", a
     [Operation.DELETE],
   ]);
 });
+
+Deno.test("a revert undoes no drift, although that risk is pending already", async () => {
+  const risk = { code: "ConfigDrift", message: "changed by hand", isExisting: true };
+  deepStrictEqual(await run({ risks: [risk] }), [`the revert has a risk: ${risk.message}`, []]);
+});
