@@ -152,6 +152,7 @@ Deno.test("a revert takes no risk, also on a server that only warns of risks", a
 });
 
 Deno.test("a revert undoes no drift, although that risk is pending already", async () => {
-  const risk = { code: "ConfigDrift", message: "changed by hand", isExisting: true };
+  const verdict = RiskVerdict.WARNING;
+  const risk = { code: "ConfigDrift", message: "changed by hand", verdict, isExisting: true };
   deepStrictEqual(await run({ risks: [risk] }), [`the revert has a risk: ${risk.message}`, []]);
 });
