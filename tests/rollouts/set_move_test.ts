@@ -134,22 +134,28 @@ Deno.test("workers move between machine sets without a wipe", async (t) => {
     strictEqual(await findResource(state, MachineSet, "one-workers"), undefined);
   });
 
-  await step("a commit moves a worker without a confirmation, and nothing was ever reset", async () => {
-    const template = await run(`template export --cluster ${CLUSTER}`);
-    await using repository = await createRepository();
-    await using git = await serveHttps(repository);
-    await repository.commit({ "cluster.yaml": template.replace("name: gpu\n", "name: fast\n") });
-    const { bootId, config } = second;
-    const sources = createClient(GitSourceService, server.channel);
-    const settings = { ...git.remote, hostKeys: [], intervalSeconds: 3600 };
-    await sources.add({ name: "fleet", settings, credentials: { password: GIT_PASSWORD } });
-    const { status } = await sources.sync({ name: "fleet" });
-    deepStrictEqual([status?.confirmation, status?.errors], ["", []]);
-    await untilIn("one-fast", second.uuid);
-    await run(`cluster status ${CLUSTER} --wait --timeout 2m`);
-    deepStrictEqual([second.bootId, second.config], [bootId, config]);
-    deepStrictEqual([first, second].map(({ calls }) => calls.get("Reset")), [undefined, undefined]);
-  });
+  await step(
+    "a commit moves a worker without a confirmation, and nothing was ever reset",
+    async () => {
+      const template = await run(`template export --cluster ${CLUSTER}`);
+      await using repository = await createRepository();
+      await using git = await serveHttps(repository);
+      await repository.commit({ "cluster.yaml": template.replace("name: gpu\n", "name: fast\n") });
+      const { bootId, config } = second;
+      const sources = createClient(GitSourceService, server.channel);
+      const settings = { ...git.remote, hostKeys: [], intervalSeconds: 3600 };
+      await sources.add({ name: "fleet", settings, credentials: { password: GIT_PASSWORD } });
+      const { status } = await sources.sync({ name: "fleet" });
+      deepStrictEqual([status?.confirmation, status?.errors], ["", []]);
+      await untilIn("one-fast", second.uuid);
+      await run(`cluster status ${CLUSTER} --wait --timeout 2m`);
+      deepStrictEqual([second.bootId, second.config], [bootId, config]);
+      deepStrictEqual([first, second].map(({ calls }) => calls.get("Reset")), [
+        undefined,
+        undefined,
+      ]);
+    },
+  );
 });
 
 Deno.test("without risks.confirmDisruptions, a script on a terminal gets no new question", async () => {
