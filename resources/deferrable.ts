@@ -8,15 +8,14 @@
  */
 
 import type { ResourceType } from "../cosi/resource.ts";
-import { ClusterMachineConfig } from "./config/cluster_machine_config.ts";
-import { ClusterAffiliates } from "./kubernetes/cluster_affiliates.ts";
-import { MachineJoinConfig } from "./link/machine_join_config.ts";
+import { ClusterMachineConfig } from "./config/machine_config.ts";
+import { ClusterAffiliates } from "./kubernetes/discovery.ts";
+import { MachineJoinConfig } from "./link/join_config.ts";
 import { TALOS_CACHE_NAMESPACE } from "./namespaces.ts";
-import { NotificationAlert } from "./notifications/notification_alert.ts";
-import { NotificationMessage } from "./notifications/notification_message.ts";
+import { NotificationAlert, NotificationMessage } from "./notifications/notifications.ts";
 import { permissionsOf } from "./permissions.ts";
-import { ChangePage } from "./system/change_page.ts";
-import { TalosConfig } from "./talos/talos_config.ts";
+import { ChangePage } from "./system/server.ts";
+import { TalosConfig } from "./talos/talos_session.ts";
 
 /** The hidden types that are not the only copy of a key. */
 const WITHOUT_OWN_KEYS: ReadonlySet<ResourceType> = new Set([

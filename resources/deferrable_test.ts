@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { ok } from "node:assert/strict";
-import { EtcdBackupEncryption } from "./backup/etcd_backup_encryption.ts";
-import { ClusterSecret } from "./cluster/cluster_secret.ts";
+import { EtcdBackupEncryption } from "./backup/etcd_backups.ts";
+import { ClusterSecret } from "./cluster/cluster_identity.ts";
 import { isDeferrable } from "./deferrable.ts";
-import { Config } from "./link/config.ts";
-import { Link } from "./link/link.ts";
-import { NodeUniqueToken } from "./link/node_unique_token.ts";
-import { ProviderJoinConfig } from "./link/provider_join_config.ts";
-import { MachineStatus } from "./machine/machine_status.ts";
-import { NotificationMessage } from "./notifications/notification_message.ts";
+import { Config, ProviderJoinConfig } from "./link/join_config.ts";
+import { Link, NodeUniqueToken } from "./link/link.ts";
+import { MachineStatus } from "./machine/machine.ts";
+import { NotificationMessage } from "./notifications/notifications.ts";
 import { InfraMachine } from "./provider/infra_machine.ts";
 import { MachineRequest } from "./provider/machine_request.ts";
-import { SecretRotation } from "./rotation/secret_rotation.ts";
-import { TalosConfig } from "./talos/talos_config.ts";
+import { SecretRotation } from "./rotation/rotation.ts";
+import { TalosConfig } from "./talos/talos_session.ts";
 
 Deno.test("keys and requests to providers are never deferred", () => {
   const keys = [ClusterSecret, Config, EtcdBackupEncryption, NodeUniqueToken, SecretRotation];

@@ -12,20 +12,19 @@ import { visible } from "../base/control_characters.ts";
 import type { Change, Metadata } from "../cosi/resource.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
 import { ConfigPatch } from "./config/config_patch.ts";
-import { KubernetesHealthCheck } from "./kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "./kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "./kubernetes/manifests.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "./labels.ts";
-import { MachineClass } from "./machine/machine_class.ts";
-import { MachineLabel } from "./machine/machine_label.ts";
-import { InstallationMediaConfig } from "./media/installation_media_config.ts";
-import { MachineRequestSet } from "./provider/machine_request_set.ts";
+import { MachineClass, MachineLabel } from "./machine/machine.ts";
+import { InstallationMediaConfig } from "./media/media.ts";
+import { MachineRequestSet } from "./provider/machine_request.ts";
 import { onWrite, type Rule } from "./rules.ts";
-import { ExtensionsConfiguration } from "./talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "./talos/extensions.ts";
 
 /** Types whose IDs become label values of other resources. */
 const SELECTED_BY_ID: ReadonlySet<string> = new Set([MachineSet.type, MachineRequestSet.type]);

@@ -16,7 +16,7 @@ import { KubernetesManifestGroupSpec_Mode as Mode } from "../proto/gen/omni/spec
 import { CATALOGUE } from "./catalogue.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
-import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "./kubernetes/manifests.ts";
 import { TALOS_CACHE_NAMESPACE } from "./namespaces.ts";
 import { readYamlSpec } from "./yaml_read.ts";
 import { encodeYamlSpec } from "./yaml_spec.ts";

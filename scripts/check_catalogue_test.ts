@@ -11,7 +11,7 @@ import {
   type ControllerOutline,
   findPermissionFaults,
 } from "./check_catalogue.ts";
-import { ConnectionParam } from "../resources/link/connection_param.ts";
+import { ConnectionParam } from "../resources/link/join_config.ts";
 import { OF_SERVER, ofProvider } from "../resources/permissions.ts";
 
 function type(name: string, options: { written?: boolean; aliases?: string[] } = {}): ResourceType {

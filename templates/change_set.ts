@@ -6,14 +6,13 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../base/bytes.ts";
 import type { Metadata, Ref } from "../cosi/resource.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
-import { ClusterTemplateRecord } from "../resources/cluster/cluster_template_record.ts";
-import { MachineSet } from "../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { ClusterTemplateRecord } from "../resources/cluster/handover.ts";
+import { MachineSet, MachineSetNode } from "../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../resources/cluster/machine_set_rules.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../resources/labels.ts";
-import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
-import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
+import { MachineInstallDiskConfig } from "../resources/machine/installation.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions.ts";
 import { asInCluster } from "./equivalence.ts";
 import {
   type Existing,

@@ -4,8 +4,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import type { Metadata, ResourceType } from "../cosi/resource.ts";
 import { draftOf, newMetadata } from "../cosi/typed.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
-import { MachineSet } from "../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../resources/cluster/settings.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import {

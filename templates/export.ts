@@ -13,12 +13,11 @@ import {
   type MachineSetSpec_UpdateStrategyConfig as StrategyConfig,
 } from "../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
-import { MachineSet } from "../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../resources/cluster/settings.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
-import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "../resources/kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_FROM_TEMPLATE,
   ANNOTATION_IMAGE_SOURCES,
@@ -33,8 +32,8 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../resources/labels.ts";
-import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
-import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
+import { MachineInstallDiskConfig } from "../resources/machine/installation.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
 import { installDiskOf } from "../talos/config/patch/forbidden.ts";
 import { type Existing, keyOf, machineOfPatch, ofType, typeOf } from "./existing.ts";

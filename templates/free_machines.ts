@@ -9,7 +9,7 @@ import { parseSelector } from "../cosi/state/label_selector.ts";
 import { talosOf } from "../resources/talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../resources/talos/talos_version.ts";
 import { whyCannotInstall } from "../resources/machine/can_install.ts";
-import type { MachineStatus } from "../resources/machine/machine_status.ts";
+import type { MachineStatus } from "../resources/machine/machine.ts";
 
 type Status = Resource<typeof MachineStatus>;
 type Offer = Resource<typeof OfferedTalosVersion>;

@@ -4,8 +4,8 @@
 
 import type { Metadata } from "../cosi/resource.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
-import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "../resources/kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE, LABEL_MACHINE_SET } from "../resources/labels.ts";
 import type { Pairs, SetDocument } from "./model.ts";
 

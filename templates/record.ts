@@ -12,12 +12,12 @@
 import type { Metadata } from "../cosi/resource.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
 import { draftOf, newMetadata } from "../cosi/typed.ts";
-import { ClusterTemplateRecord } from "../resources/cluster/cluster_template_record.ts";
+import { ClusterTemplateRecord } from "../resources/cluster/handover.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
-import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "../resources/kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE } from "../resources/labels.ts";
-import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions.ts";
 import { type Existing, keyOf, ofType } from "./existing.ts";
 import { hasGeneratedId, RESERVED_PREFIX } from "./ids.ts";
 

@@ -9,14 +9,13 @@ import { type Content as ResourceContent, draftOf, newMetadata } from "../cosi/t
 import { compilePatch } from "../lang/yaml/variables.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
-import { MachineSet } from "../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../resources/cluster/machine_set.ts";
 import { variableSourceProblem } from "../resources/config/assignment_rules.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { listedSecrets } from "../resources/config/config_secret.ts";
 import { variableOf, variableSourcesOf } from "../resources/config/machine_assignment.ts";
-import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "../resources/kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_FROM_TEMPLATE,
   ANNOTATION_MACHINE_LOCKED,
@@ -28,8 +27,8 @@ import {
   LABEL_SYSTEM_PATCH,
   LABEL_WORKER_ROLE,
 } from "../resources/labels.ts";
-import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
-import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
+import { MachineInstallDiskConfig } from "../resources/machine/installation.ts";
+import { ExtensionsConfiguration } from "../resources/talos/extensions.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
 import type { Content } from "./content.ts";
 import { checkManifests, checkPatch, checkSecrets } from "./content_checks.ts";

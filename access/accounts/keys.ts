@@ -17,11 +17,9 @@ import {
   removeResource,
 } from "../../cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
-import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
+import { LABEL_IDENTITY, LABEL_USER_ID, PublicKey, SignIn } from "../../resources/auth/accounts.ts";
 import type { Role } from "../../resources/auth/roles.ts";
-import { SignIn } from "../../resources/auth/sign_in.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import type { CheckedKey } from "../signature/public_key.ts";
 import { getAccount, withAccountLock } from "./users.ts";
 

@@ -10,11 +10,15 @@ import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
+import {
+  IdentityLastActive,
+  LABEL_IDENTITY,
+  LABEL_USER_ID,
+  PublicKey,
+  PublicKeyLastActive,
+  User,
+} from "../../resources/auth/accounts.ts";
 import { kindOf, localPartOf } from "../../resources/auth/names.ts";
-import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
-import { PublicKeyLastActive } from "../../resources/auth/public_key_last_active.ts";
-import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { expiryOf } from "./keys.ts";
 import { destroyAccount, findAccount, listAccounts, withAccountLock } from "./users.ts";

@@ -23,8 +23,13 @@ import {
   type StateView,
 } from "../../cosi/typed.ts";
 import { showText } from "../../lang/yaml/shown.ts";
-import { Identity } from "../../resources/auth/identity.ts";
-import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
+import {
+  Identity,
+  IdentityLastActive,
+  LABEL_USER_ID,
+  PublicKey,
+  User,
+} from "../../resources/auth/accounts.ts";
 import {
   type AccountKind,
   identityOf,
@@ -32,9 +37,7 @@ import {
   kindOf,
   nameOf,
 } from "../../resources/auth/names.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
-import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
 import { ANNOTATION_BASE_ROLE } from "../../resources/labels.ts";
 
 type Labels = Readonly<Record<string, string>>;

@@ -9,8 +9,7 @@
 
 import { redactParameters } from "../../base/redact.ts";
 import { redactTree } from "../../base/redact_tree.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
+import { JoinToken, JoinTokenStatus } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import type { AuditEvent } from "./event.ts";
 

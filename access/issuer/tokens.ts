@@ -15,13 +15,12 @@ import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
 import type { KubernetesTokenSpec } from "../../proto/gen/batuta/kubernetes_pb.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { type Principal, reloadPrincipal } from "../permissions/principal.ts";
 import { tokenIdOf } from "../signature/bearer.ts";
 import { createSigningKey, type SigningKey } from "./signing_key.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
 
 /** The ID of the only OIDC client, as written in kubeconfigs. */
 export const CLIENT_ID = "native";

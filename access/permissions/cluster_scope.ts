@@ -14,8 +14,7 @@ import { nameOf } from "../../resources/auth/names.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,

@@ -10,10 +10,9 @@
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { type AccountKind, identityOf } from "../../resources/auth/names.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";
 import { findRole, lowerRole, type Role } from "../../resources/auth/roles.ts";
 import { hasLostRule, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { expiryOf, type StoredKey } from "../accounts/keys.ts";
 import { type Account, findAccount } from "../accounts/users.ts";
 import { type Claim, notAuthenticated } from "../signature/signed_call.ts";

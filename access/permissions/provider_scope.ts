@@ -19,14 +19,15 @@ import {
   LABEL_SYSTEM_PATCH,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import { decodeRequest } from "../../rpc/grpc/service.ts";
 import { changedFinalizers, type Scope, type ScopeRequest } from "./scope.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 
 /**
  * The scope of a provider; `undefined` for all resources of the kind. Throws when the scope is

@@ -18,7 +18,7 @@ import {
   type SignInSpec_Passkey,
   SignInSpec_PasskeySchema,
 } from "../../proto/gen/batuta/sign_in_pb.ts";
-import { SignIn } from "../../resources/auth/sign_in.ts";
+import { SignIn } from "../../resources/auth/accounts.ts";
 import type { Call } from "./browser.ts";
 import { sourceOf } from "./limits.ts";
 import { findPersonById, type Person } from "./people.ts";

@@ -21,10 +21,8 @@ import {
   type StateView,
 } from "../../cosi/typed.ts";
 import type { SignInSpec } from "../../proto/gen/batuta/sign_in_pb.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { SignIn } from "../../resources/auth/sign_in.ts";
-import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { LABEL_USER_ID, PublicKey, SignIn, User } from "../../resources/auth/accounts.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { revokeKey } from "../accounts/keys.ts";
 import { type Account, findAccount, listAccounts, withAccountLock } from "../accounts/users.ts";
 

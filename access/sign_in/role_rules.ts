@@ -10,7 +10,7 @@ import { CodedError } from "../../base/errors.ts";
 import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../cosi/typed.ts";
-import { Identity } from "../../resources/auth/identity.ts";
+import { Identity } from "../../resources/auth/accounts.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";

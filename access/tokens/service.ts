@@ -10,14 +10,13 @@ import {
   type TokenInfo,
   TokenService,
 } from "../../proto/gen/batuta/token_pb.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";
 import {
   hasLostRule,
   lifetimeMsOf,
   TokenExchangeRule,
 } from "../../resources/auth/token_exchange_rule.ts";
 import { checkTokenScope } from "../../resources/auth/token_scope.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import { revokeKey } from "../accounts/keys.ts";

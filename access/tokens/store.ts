@@ -14,11 +14,14 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { type TokenInfo, TokenInfoSchema } from "../../proto/gen/batuta/token_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
-import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
-import { PublicKeyLastActive } from "../../resources/auth/public_key_last_active.ts";
+import {
+  LABEL_IDENTITY,
+  LABEL_USER_ID,
+  PublicKey,
+  PublicKeyLastActive,
+} from "../../resources/auth/accounts.ts";
 import { findRole } from "../../resources/auth/roles.ts";
 import { clustersOf, type TokenScope } from "../../resources/auth/token_scope.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { expiryOf, type StoredKey } from "../accounts/keys.ts";
 import type { Account } from "../accounts/users.ts";
 import { newBearerToken, tokenIdOf } from "../signature/bearer.ts";

@@ -16,7 +16,7 @@ import {
   type Update,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { type Frames, framesOf, keepOpen } from "./live_view.ts";
 

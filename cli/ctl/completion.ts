@@ -85,7 +85,7 @@ async function completeId(state: State, word: string): Promise<readonly string[]
 }
 
 async function completeMachine(state: State): Promise<readonly string[]> {
-  const { MachineStatus } = await import("../../resources/machine/machine_status.ts");
+  const { MachineStatus } = await import("../../resources/machine/machine.ts");
   // The shell expands each candidate, and a machine chooses its own hostname.
   return (await findResources(state, MachineStatus)).map(({ metadata, spec }) =>
     spec.network?.hostname.match(/^\w[\w.-]*$/)?.[0] ?? metadata.id

@@ -31,7 +31,7 @@ async function runRelease(word: string, withdrawn: boolean, options: ConnectOpti
   const { CodedError } = await import("../../base/errors.ts");
   const { findResource, putResource } = await import("../../cosi/typed.ts");
   const { KubernetesRelease } = await import("../../resources/kubernetes/kubernetes_release.ts");
-  const { KubernetesVersion } = await import("../../resources/kubernetes/kubernetes_version.ts");
+  const { KubernetesVersion } = await import("../../resources/kubernetes/upgrade.ts");
   const id = word.trim().replace(/^v/i, "");
   await withState(options, async (state) => {
     const wasOffered = await findResource(state, KubernetesVersion, id) !== undefined;

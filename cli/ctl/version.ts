@@ -19,7 +19,7 @@ async function runVersion(
   if (options.client) return print(output, { client: VERSION }, () => "");
   const { withState } = await import("./connect.ts");
   const { findResources } = await import("../../cosi/typed.ts");
-  const { SysVersion } = await import("../../resources/system/sys_version.ts");
+  const { SysVersion } = await import("../../resources/system/server.ts");
   const [found] = await withState(options, (state) => findResources(state, SysVersion));
   // Omni's clients read this field, so it starts with the version of the Omni API.
   const [api = "", version] = found?.spec.backendVersion.split("+batuta.") ?? [];

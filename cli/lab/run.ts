@@ -13,7 +13,7 @@ import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
 import type { RealKubernetes } from "../../lab/kubernetes/real/programs.ts";
 import type { DistributionId } from "../../lang/distribution.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
 import type { UiSource } from "../../server/ui/files.ts";
 import { applyDraft } from "../ctl/resource/apply.ts";
 import { connectTo } from "../ctl/connect.ts";

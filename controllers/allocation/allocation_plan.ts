@@ -15,7 +15,7 @@ import type { Plan } from "../../cosi/plan.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { sameRecord } from "../../cosi/state/same_record.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
-import type { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
+import type { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import {
   ANNOTATION_MAY_DRAIN,

@@ -12,10 +12,9 @@ import type { Resource } from "../../cosi/resource.ts";
 import { type LabelQuery, labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_TALOS_VERSION,
   LABEL_AVAILABLE,
@@ -34,8 +33,7 @@ import {
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { whyCannotInstall } from "../../resources/machine/can_install.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
 import {
   isTaskActive,
   MaintenanceTask,

@@ -3,8 +3,7 @@
 import { match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
 import { fakeResource } from "../../cosi/testing.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { type DepartureFacts, planDepartures } from "./departures.ts";

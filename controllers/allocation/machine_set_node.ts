@@ -19,23 +19,24 @@ import {
   unread,
 } from "../../cosi/inputs.ts";
 import { instantMs, type Metadata, type Resource } from "../../cosi/resource.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   LABEL_CLUSTER,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../resources/cluster/set_allocation.ts";
@@ -56,10 +57,9 @@ import { findSupply, type Supply } from "./supply.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
 import { withHealth } from "./member_health.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { wasConfigured } from "../config/install/installation_plan.ts";
 import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 
 const INPUTS = {

@@ -4,12 +4,14 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_ETCD_HEALTH,
@@ -30,15 +32,13 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
 import { machineSetNodeController } from "./machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { createNodePort } from "./node_port.ts";
 import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 
 const NAME = "cluster.MachineSetNodeController";
 const WORKERS = { [LABEL_CLUSTER]: "c", [LABEL_WORKER_ROLE]: "" };

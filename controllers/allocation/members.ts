@@ -3,10 +3,11 @@
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
 import { instantMs, type Resource } from "../../cosi/resource.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import type { MachineSet } from "../../resources/cluster/machine_set.ts";
-import type { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import type {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import type { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,

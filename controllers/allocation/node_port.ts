@@ -7,7 +7,7 @@ import { codeOf } from "../../base/errors.ts";
 import type { Metadata, Resource } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { createResource, draftOf, findResource } from "../../cosi/typed.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 

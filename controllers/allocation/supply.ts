@@ -10,12 +10,11 @@
 import type { Resource } from "../../cosi/resource.ts";
 import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_READY_TO_USE } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { allocationOf, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import {

@@ -9,10 +9,13 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one, parent } from "../../cosi/inputs.ts";
 import { showLastActive } from "../../resources/auth/activity.ts";
-import { Identity } from "../../resources/auth/identity.ts";
-import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
-import { IdentityStatus } from "../../resources/auth/identity_status.ts";
-import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+import {
+  Identity,
+  IdentityLastActive,
+  IdentityStatus,
+  LABEL_USER_ID,
+  User,
+} from "../../resources/auth/accounts.ts";
 
 export function identityStatusController(): Controller {
   return defineController({

@@ -9,12 +9,16 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { many, parent } from "../../cosi/inputs.ts";
 import { showKeys } from "../../resources/auth/activity.ts";
-import { Identity } from "../../resources/auth/identity.ts";
+import {
+  Identity,
+  LABEL_IDENTITY,
+  LABEL_USER_ID,
+  PublicKey,
+  PublicKeyLastActive,
+  ServiceAccountStatus,
+  User,
+} from "../../resources/auth/accounts.ts";
 import { kindOf } from "../../resources/auth/names.ts";
-import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
-import { PublicKeyLastActive } from "../../resources/auth/public_key_last_active.ts";
-import { ServiceAccountStatus } from "../../resources/auth/service_account_status.ts";
-import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
 
 export function serviceAccountStatusController(): Controller {
   return defineController({

@@ -4,8 +4,7 @@
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
-import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import { EtcdBackupEncryption, EtcdManualBackup } from "../../resources/backup/etcd_backups.ts";
 import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { RESTORED_FROM } from "./restored_from.ts";

@@ -10,9 +10,8 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { every } from "../../cosi/inputs.ts";
 import { instantMs } from "../../cosi/resource.ts";
-import { EtcdBackupOverallStatus } from "../../resources/backup/etcd_backup_overall_status.ts";
-import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
-import { EtcdBackupStoreStatus } from "../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupOverallStatus, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../resources/backup/backup_store.ts";
 
 export function etcdBackupOverallStatusController(): Controller {
   return defineController({

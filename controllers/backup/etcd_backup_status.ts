@@ -20,12 +20,12 @@ import { EtcdBackupStatusSpec_Status as Status } from "../../proto/gen/omni/spec
 import {
   backupIntervalMs,
   EtcdBackupStatus,
+  EtcdManualBackup,
   whyScheduleIsOff,
-} from "../../resources/backup/etcd_backup_status.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
-import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery_status.ts";
+} from "../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";

@@ -5,13 +5,14 @@ import type { Archive } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
-import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import {
+  EtcdBackupEncryption,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+} from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterSecret, ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { etcdBackupStatusController } from "./etcd_backup_status.ts";
 import { NO_BACKUPS } from "./testing.ts";
 

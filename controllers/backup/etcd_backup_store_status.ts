@@ -8,12 +8,9 @@
 
 import { formatError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import {
-  EtcdBackupStoreStatus,
-  STORE_STATUS_ID,
-} from "../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../resources/backup/backup_store.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import { type BackupPorts, BUCKET } from "./backup_target.ts";
 
 const CHECK_AGAIN_MS = 60_000;

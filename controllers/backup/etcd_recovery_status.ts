@@ -27,13 +27,16 @@ import {
   type EtcdRecoverySpec,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus, safetyCopiesOf } from "../../resources/backup/etcd_recovery_status.ts";
+import {
+  EtcdRecovery,
+  EtcdRecoveryStatus,
+  safetyCopiesOf,
+} from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
 import { isOpen, planRecovery, type RecoveryAction } from "./recovery_plan.ts";
 import {

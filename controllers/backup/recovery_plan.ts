@@ -19,7 +19,7 @@ import {
   type EtcdRecoveryStatusSpec as Run,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../proto/gen/batuta/recovery_pb.ts";
-import type { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import type { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { idsOf } from "./recovery_answer.ts";
 import { chooseJoiner, chooseLeaver, isLeaveOverdue } from "./recovery_order.ts";

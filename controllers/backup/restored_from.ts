@@ -8,7 +8,7 @@
 
 import { named } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { EtcdBackupKey } from "../../resources/backup/etcd_backup_key.ts";
+import { EtcdBackupKey } from "../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../resources/labels.ts";
 

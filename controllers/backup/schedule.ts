@@ -9,10 +9,10 @@ import { type Clock, earliestMs } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { derived, every } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
-import { whyScheduleIsOff } from "../../resources/backup/etcd_backup_status.ts";
+import { whyScheduleIsOff } from "../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import { expiredBackups, type Retention } from "./retention.ts";
 
 /** The times in the status of a cluster's or the server's backups. */

@@ -18,18 +18,15 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, every, type FactsOf, first } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import { instantMs, writtenMs } from "../../cosi/resource.ts";
-import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
-import {
-  EtcdBackupStoreStatus,
-  NO_STORE,
-} from "../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus, NO_STORE } from "../../resources/backup/backup_store.ts";
 import {
   SERVER_BACKUP_ID,
   ServerBackupRequest,
   ServerBackupStatus,
 } from "../../resources/backup/server_backup.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { KMSRootKey } from "../../resources/encryption/kms_root_key.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { KMSRootKey } from "../../resources/encryption/kms.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { BUCKET } from "./backup_target.ts";
 import type { Retention } from "./retention.ts";

@@ -11,10 +11,10 @@ import {
 import { planServerBackup, serverBackupStatusController } from "./server_backup_status.ts";
 import type { Archive } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
-import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
-import { EtcdBackupStoreStatus } from "../../resources/backup/etcd_backup_store_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { KMSRootKey } from "../../resources/encryption/kms_root_key.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../resources/backup/backup_store.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { KMSRootKey } from "../../resources/encryption/kms.ts";
 
 const NOW_MS = 1_800_000_000_000;
 const MINUTE_MS = 60_000;

@@ -10,8 +10,7 @@
 import { formatError } from "../../base/errors.ts";
 import { group, many, one, quiet, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
 import { instantMs } from "../../cosi/resource.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import type { EtcdDiskApi, EtcdObservation } from "../../talos/etcd_disk.ts";

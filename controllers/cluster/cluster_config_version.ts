@@ -16,7 +16,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { allowsEmbeddedDiscovery } from "../../resources/cluster/embedded_discovery.ts";
 import {
   ANNOTATION_IMAGE_SOURCES,
@@ -27,11 +27,11 @@ import { decideSources, formatSources } from "../../resources/cluster/image_sour
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { pinSiteRevision, Site } from "../../resources/site/site.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
-import { ClusterMove } from "../../resources/cluster/cluster_move.ts";
+import { ClusterMove } from "../../resources/cluster/handover.ts";
 
 const INPUTS = {
   offered: named(OfferedTalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),

@@ -8,7 +8,7 @@ import { type FactsOf, many } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 
 const INPUTS = {

@@ -12,13 +12,15 @@ import { type FactsOf, one, parent, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
@@ -28,7 +30,7 @@ import {
   LABEL_STATIC_MACHINE,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import {
   isTaskActive,
   MaintenanceTask,
@@ -42,7 +44,6 @@ import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { kubernetesOfMachine, ROLLOUT_VERSIONS } from "../kubernetes/upgrade/desired_versions.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 import { whyNotStarted } from "../provider/static_machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
 
 const INPUTS = {

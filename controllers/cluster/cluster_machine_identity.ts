@@ -11,8 +11,7 @@ import { type FactsOf, many, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { formatIp } from "../../lang/ip.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import {
   TalosEtcdMember,

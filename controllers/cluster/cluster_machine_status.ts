@@ -23,12 +23,16 @@ import {
   ConfigApplyStatus,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as MachineStage } from "../../proto/gen/talos/machine_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_NOT_READY_CODE,
@@ -43,10 +47,9 @@ import {
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus, TalosService } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { localId } from "../machine/inventory.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { etcdHealthOf } from "./etcd_health.ts";

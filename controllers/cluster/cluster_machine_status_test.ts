@@ -6,11 +6,15 @@ import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_NOT_READY_REASON,
@@ -19,10 +23,9 @@ import {
   LABEL_CACHED_MACHINE,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus, TalosService } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import {
   clusterMachineStatusController,
   type ClusterMachineStatusFacts,

@@ -12,10 +12,12 @@ import { type Plan, wait } from "../../cosi/plan.ts";
 import { type Clock, validityOf } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+  ImportedClusterSecret,
+} from "../../resources/cluster/cluster_identity.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import {
   bundleFromYaml,
@@ -26,7 +28,7 @@ import {
 import type { PrivateKey } from "../../talos/config/secrets/keys.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { SecretRotation } from "../../resources/rotation/rotation.ts";
 import { secretsDuring } from "../rotation/steps.ts";
 import { CA_LIFETIME_MS } from "../../talos/config/secrets/pki.ts";
 import { RESTORED_FROM } from "../backup/restored_from.ts";

@@ -16,13 +16,12 @@ import {
   MachineSetPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus, ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_TAINTED_AT,
   ANNOTATION_WAS_READY,
@@ -34,7 +33,7 @@ import {
 } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
-import { ClusterImportStatus } from "../../resources/cluster/cluster_import_status.ts";
+import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
 import { Link } from "../../resources/link/link.ts";
 import { DETACH_INPUTS, type DetachStep, findDetachStep } from "./detachment.ts";
 import { listed } from "./listed.ts";

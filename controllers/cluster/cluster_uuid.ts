@@ -10,7 +10,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER_UUID } from "../../resources/labels.ts";
 import { RESTORED_FROM } from "../backup/restored_from.ts";
 

@@ -15,9 +15,8 @@ import {
   ControlPlaneStatusSpec_Condition_Severity as Severity,
   ControlPlaneStatusSpec_Condition_Status as Status,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
-import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ControlPlaneStatus, EtcdRoster } from "../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CONNECTED,

@@ -12,10 +12,10 @@ import { many, unread } from "../../cosi/inputs.ts";
 import type { PlanMany } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterDestroyStatus } from "../../resources/cluster/cluster_destroy_status.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterDestroyStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetDestroyStatus } from "../../resources/cluster/machine_set_destroy_status.ts";
+import { MachineSetDestroyStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { listed } from "./listed.ts";
 

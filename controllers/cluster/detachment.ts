@@ -13,11 +13,11 @@ import { lookup, one, type ReaderOf, unread } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { isDetaching, isImporting } from "../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 
 /** The inputs of {@linkcode findDetachStep}. */
 export const DETACH_INPUTS = {

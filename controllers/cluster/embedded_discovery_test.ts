@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import type { Resource } from "../../cosi/resource.ts";
 import { fakeResource } from "../../cosi/testing.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import {
   allowsEmbeddedDiscovery,
   usesEmbeddedDiscovery,

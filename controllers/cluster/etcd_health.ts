@@ -10,8 +10,10 @@
  */
 
 import type { Resource } from "../../cosi/resource.ts";
-import type { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import type {
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../resources/labels.ts";
 import type { TalosService } from "../../resources/talos_cache/runtime.ts";
 import type { LiveStatus } from "../talos/live_status.ts";

@@ -8,8 +8,8 @@
 
 import { Secret } from "../../base/redact.ts";
 import { lookup, type ReaderOf } from "../../cosi/inputs.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { bundleOfSecrets } from "../../talos/config/secrets/bundle.ts";
 

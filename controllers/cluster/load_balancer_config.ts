@@ -14,9 +14,8 @@ import { every, type FactsOf, type Input, many, one, quiet } from "../../cosi/in
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
+import { ClusterEndpoint, LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";

@@ -3,8 +3,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { ClusterEndpoint, LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { loadBalancerConfigController, planLoadBalancerConfig } from "./load_balancer_config.ts";
 

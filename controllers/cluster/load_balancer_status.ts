@@ -11,9 +11,11 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import {
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../resources/cluster/cluster_endpoint.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 

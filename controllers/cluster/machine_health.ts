@@ -14,14 +14,13 @@
 import type { Reason } from "../../base/reason.ts";
 import type { Metadata, Resource } from "../../cosi/resource.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
-import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_VOLUME_FAILURE } from "../../resources/labels.ts";
-import type { Machine } from "../../resources/machine/machine.ts";
-import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import type { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
-import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import type { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import { isObserved } from "../talos/observed.ts";
 

@@ -14,13 +14,17 @@ import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineSetPhase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
-import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  MachineSetAllocation,
+  MachineSetSlots,
+  MachineSetStatus,
+} from "../../resources/cluster/machine_set_statuses.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachinePendingUpdate,
+} from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_REPLACES,
   ANNOTATION_WAS_READY,
@@ -37,7 +41,6 @@ import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { allocationOf, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_MACHINE_SET),

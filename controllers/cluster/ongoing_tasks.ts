@@ -17,13 +17,12 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterDestroyStatus } from "../../resources/cluster/cluster_destroy_status.ts";
-import { OngoingTask } from "../../resources/cluster/ongoing_task.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { ClusterDestroyStatus, OngoingTask } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { MachineUpgradeStatus } from "../../resources/machine/machine_upgrade_status.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { MachineUpgradeStatus } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/rotation.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 
 const INPUTS = {
   removal: one(ClusterDestroyStatus),

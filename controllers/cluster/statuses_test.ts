@@ -8,11 +8,10 @@ import {
   MachineSetPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_WAS_READY,
@@ -23,7 +22,7 @@ import {
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { type ClusterStatusFacts, planClusterStatus } from "./cluster_status.ts";
 import { planMachineSetStatus } from "./machine_set_status.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 
 const SET = fakeResource(MachineSet, "s", {});
 const GOING = { phase: "tearingDown" } as const;

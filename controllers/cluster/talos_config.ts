@@ -13,9 +13,9 @@ import { type Plan, wait } from "../../cosi/plan.ts";
 import { type Clock, validityOf } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { type Bundle, bundleOfSecrets, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
 import {
   CLIENT_LIFETIME_MS,

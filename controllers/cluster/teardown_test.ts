@@ -4,16 +4,15 @@ import { match, strictEqual } from "node:assert/strict";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterDestroyStatus } from "../../resources/cluster/cluster_destroy_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetDestroyStatus } from "../../resources/cluster/machine_set_destroy_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterDestroyStatus, ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { MachineSetDestroyStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_MAY_LEAVE,

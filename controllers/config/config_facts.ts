@@ -5,9 +5,11 @@
 import type { Resource } from "../../cosi/resource.ts";
 import type { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import type { MachineStatus } from "../../resources/machine/machine_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import type { MachineStatus } from "../../resources/machine/machine.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { RemovalAction, RemovalFacts } from "../removal/removal_facts.ts";
 

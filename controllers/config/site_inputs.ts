@@ -4,7 +4,7 @@
 
 import { derived, every, first, follow, type Input, one, parent } from "../../cosi/inputs.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {

@@ -7,22 +7,23 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { createWorld } from "./testing_world.ts";
 import { machineSetSlotsController } from "../rollout/machine_set_slots.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
 import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
 import { startHarness } from "../../cosi/testing.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { decideGrants } from "./budget_plan.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { systemClock } from "../../base/clock.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { readInputs } from "../../cosi/inputs.ts";
 
 const LABEL = "nodeLabels: {a: b}";

@@ -26,15 +26,19 @@ import {
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { disruptionBudgetOf, limitOfSet } from "../../resources/cluster/disruption_budget.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../resources/kubernetes/health_check.ts";
 import {
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_REPLACE,
@@ -45,19 +49,18 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
-import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../talos/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "./holds.ts";

@@ -11,15 +11,16 @@ import {
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../resources/kubernetes/health_check.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_NOT_READY_REASON,
@@ -29,12 +30,12 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
 import { createWorld, type World } from "./testing_world.ts";
 import { fakeResource } from "../../cosi/testing.ts";

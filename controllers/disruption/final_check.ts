@@ -23,7 +23,7 @@ import {
   readInputs,
   unread,
 } from "../../cosi/inputs.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { findMachineNode, type MachineNode, readCordon, whyDrainIsVoid } from "./machine_node.ts";
 import type { ClearedTarget, TalosTarget } from "../../talos/target.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
@@ -41,7 +41,6 @@ import { findQuorumRisk } from "../etcd/quorum.ts";
 import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../health/condition.ts";
 import { listConnected, type SurveyPort, trySurveyEtcd } from "../etcd/survey.ts";
 import type { HealthPorts } from "../health/gate.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { findDisruptionWait, listActiveSlots } from "./tickets.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { BlockedError } from "../../cosi/plan.ts";
@@ -51,13 +50,13 @@ import { sh } from "../../base/shell.ts";
 import { checkDataSurvives } from "./object_checks.ts";
 import { findBudgetRefusal } from "./budget_plan.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { TalosNodename } from "../../resources/talos_cache/cluster.ts";
 import { FRESH_MS } from "./timers.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { DisruptionReason } from "../../resources/reasons/disruption.ts";
 import { readHolds } from "./holds.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 
 /** The calls of the check. None of them changes anything. */

@@ -13,7 +13,7 @@ import { type FinalCheck, runFinalCheck } from "./final_check.ts";
 import type { SpecInit } from "../../cosi/testing.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { fakeTarget } from "../etcd/testing.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
@@ -22,26 +22,28 @@ import {
   ANNOTATION_WAS_READY,
 } from "../../resources/labels.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { FRESH_MS } from "./timers.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { markUnavailable } from "../etcd/mutex.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { liveStatus } from "../health/testing.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { BlockedError } from "../../cosi/plan.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { writtenMs } from "../../cosi/resource.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 
 const INTENTS = {

@@ -13,10 +13,10 @@ import {
 } from "../../resources/maintenance/hold.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import type { Refusals } from "./guards.ts";
 
 /** The inputs, for a machine or a machine set. */

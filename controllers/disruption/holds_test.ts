@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";

@@ -17,9 +17,9 @@ import {
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
+import { MachineSetNode, NodeForceDestroyRequest } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { NodeMetadataStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
@@ -29,7 +29,6 @@ import { SET_SLOTS } from "../rollout/slot_state.ts";
 import { BOOT } from "../talos/target.ts";
 import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./tickets.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "./timers.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
 
 /** The inputs from which the operations follow. */

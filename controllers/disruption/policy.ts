@@ -3,7 +3,7 @@
 /** Reads from the state how a cluster's machines are taken down. @module */
 
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import {

@@ -12,7 +12,7 @@ import {
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import {
   ClusterDisruptions,

@@ -9,8 +9,8 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ANNOTATION_MAY_DRAIN } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";

@@ -13,7 +13,7 @@ import {
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   ClusterDisruptions,
   DisruptionRequest,

@@ -6,23 +6,22 @@ import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disru
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import type { ListOptions, Reader } from "../../cosi/reader.ts";
 import { readNode } from "../../kubernetes/objects.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import type { FinalCheckPorts } from "./final_check.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { Metadata, Resource, ResourceType } from "../../cosi/resource.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { CodedError } from "../../base/errors.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS, liveStatus } from "../health/testing.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { parseContract } from "../../talos/config/contract.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -30,7 +29,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { fakeResource, type SpecInit } from "../../cosi/testing.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
 const CHECKS = JSON.stringify([{

@@ -18,7 +18,7 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineUpgradeSpec } from "../../proto/gen/batuta/upgrade_pb.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";

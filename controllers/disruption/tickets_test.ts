@@ -3,7 +3,7 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./tickets.ts";

@@ -13,8 +13,8 @@ import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
-import { ClusterDiskKey } from "../../resources/encryption/cluster_disk_key.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterDiskKey } from "../../resources/encryption/kms.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MACHINES_LEFT, planRelease } from "../cluster/release.ts";
 

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterDiskKey } from "../../resources/encryption/cluster_disk_key.ts";
+import { ClusterDiskKey } from "../../resources/encryption/kms.ts";
 import { ANNOTATION_CLUSTER_DETACH } from "../../resources/labels.ts";
 import { planClusterDiskKey } from "./cluster_disk_key.ts";
 

@@ -18,7 +18,7 @@ import {
   type EtcdRosterMember,
   EtcdRosterMemberSchema,
 } from "../../proto/gen/batuta/membership_pb.ts";
-import type { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import type { EtcdRoster } from "../../resources/cluster/control_plane.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
 import { isMemberAt, memberHex, type Survey } from "./survey.ts";

@@ -8,8 +8,7 @@
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import { EtcdAuditResult } from "../../resources/cluster/etcd_audit_result.ts";
-import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { EtcdAuditResult, EtcdRoster } from "../../resources/cluster/control_plane.ts";
 import { ANNOTATION_ETCD_STRAYS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { describeOrphanedMembers } from "./audit_plan.ts";
 

@@ -22,11 +22,13 @@ import {
 import type { Plan } from "../../cosi/plan.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { formatIp } from "../../lang/ip.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import { EtcdRoster } from "../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";

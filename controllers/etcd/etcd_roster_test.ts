@@ -3,12 +3,11 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { EtcdAuditResult } from "../../resources/cluster/etcd_audit_result.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { EtcdAuditResult } from "../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,

@@ -19,9 +19,11 @@ import type { YamlNode, YamlText } from "../../lang/yaml/node.ts";
 import { parseYaml } from "../../lang/yaml/parse.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../resources/notifications/notifications.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { readDocuments } from "../../resources/text/document.ts";

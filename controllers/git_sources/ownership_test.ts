@@ -6,7 +6,7 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import {
   findConflicts,

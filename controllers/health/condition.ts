@@ -13,7 +13,10 @@ import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batu
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { EtcdMemberStatus } from "../../talos/etcd_member.ts";
 import { type Labelled, lookup, one, quiet, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import {
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
 import { BROKEN_MS, ETCD_DOWN_MS } from "../disruption/timers.ts";
 import { isBooted } from "./checks.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
@@ -26,8 +29,7 @@ import { instantMs, type Resource, type SpecOf, writtenMs } from "../../cosi/res
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { codeOf } from "../../base/errors.ts";
 import type { MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 

@@ -6,13 +6,15 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError } from "../../base/errors.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batuta/incident_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { createWorld, type World } from "../disruption/testing_world.ts";
 import { BROKEN_MS, ETCD_DOWN_MS } from "../disruption/timers.ts";

@@ -17,8 +17,8 @@ import { group, one, parent, quiet, type ReaderOf, readInputs, unread } from "..
 import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { OutcomeBaseline } from "../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";

@@ -11,7 +11,7 @@ import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import { create } from "@bufbuild/protobuf";

@@ -14,8 +14,10 @@ import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { AppliedPatchesSpec, PatchSet } from "../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachineConfigStatusSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
   changedPatches,

@@ -19,7 +19,7 @@ import {
 } from "../../proto/gen/batuta/incident_pb.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   type AutoRevertStatus,
   errorOf,

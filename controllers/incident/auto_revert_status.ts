@@ -11,10 +11,12 @@ import type { Resource } from "../../cosi/resource.ts";
 import { draftOf } from "../../cosi/typed.ts";
 import { AutoRevert_State as State } from "../../proto/gen/batuta/incident_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   AppliedPatches,

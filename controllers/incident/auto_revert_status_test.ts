@@ -14,7 +14,7 @@ import { Operation } from "../../proto/gen/batuta/preview_pb.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { AutoRevertStatus, HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../resources/labels.ts";

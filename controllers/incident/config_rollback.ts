@@ -20,12 +20,13 @@ import type { Resource } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
   ConfigRollback,

@@ -16,7 +16,7 @@ import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batuta/incident_pb.ts";
 import { type Probe, Probe_Result as Result } from "../../proto/gen/batuta/verification_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import type { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { isGateOverdue } from "../config/apply/return_plan.ts";

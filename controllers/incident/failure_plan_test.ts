@@ -8,7 +8,7 @@ import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batu
 import { Probe_Result as Result } from "../../proto/gen/batuta/verification_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import type { Check, Finding } from "../health/checks.ts";

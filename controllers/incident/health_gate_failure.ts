@@ -13,13 +13,15 @@ import { type FactsOf, many, one, parent, quiet } from "../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigDiff,
+} from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { AppliedPatches, changedPatches } from "../../resources/config/config_rollback.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
-import { MachineConfigDiff } from "../../resources/config/machine_config_diff.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../resources/labels.ts";
 import type { HistoryPort } from "../changes/port.ts";
 import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../health/gate.ts";

@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { NodePod, NodeWorkloads } from "../../kubernetes/node_workloads.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { evaluate, type Evidence } from "../health/checks.ts";
 import { fakeComponents, liveStatus } from "../health/testing.ts";
 import { deploysNoFlannel, diagnose, dueInMs } from "./machine_diagnosis.ts";

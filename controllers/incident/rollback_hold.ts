@@ -4,7 +4,7 @@
 
 import type { Reason } from "../../base/reason.ts";
 import { derived, type FactsOf, one, quiet, siblings } from "../../cosi/inputs.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigPatch } from "../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
   changedPatches,

@@ -22,9 +22,11 @@ import {
   HealthGateFailureSpec_Evidence as Evidence,
 } from "../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   type AppliedPatches,
   changedPatches,

@@ -18,9 +18,11 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { ClusterWatches, ObservedCluster } from "../../kubernetes/cluster_watches.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterKubernetesNodes } from "../../resources/kubernetes/cluster_kubernetes_nodes.ts";
-import { KubernetesNodeAuditResult } from "../../resources/kubernetes/kubernetes_node_audit_result.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import {
+  ClusterKubernetesNodes,
+  KubernetesNodeAuditResult,
+  KubernetesStatus,
+} from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";

@@ -14,7 +14,7 @@ import type { Wait, Write } from "../../cosi/plan.ts";
 import type { LabelsAndTaints } from "../../kubernetes/node_metadata.ts";
 import { asText, type Tree } from "../../kubernetes/objects.ts";
 import type { MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
-import type { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
+import type { NodeMetadataStatus } from "../../resources/kubernetes/nodes.ts";
 import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";
 import {
   formatTaint,

@@ -5,9 +5,9 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { many } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterKubernetesNodes } from "../../resources/kubernetes/cluster_kubernetes_nodes.ts";
-import { KubernetesSession } from "../../resources/kubernetes/kubernetes_session.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterKubernetesNodes } from "../../resources/kubernetes/nodes.ts";
+import { KubernetesSession } from "../../resources/kubernetes/session.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 
 export function kubernetesNodesController(): Controller {

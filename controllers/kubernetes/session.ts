@@ -11,11 +11,13 @@ import { one, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
-import { KubernetesServices } from "../../resources/kubernetes/kubernetes_services.ts";
-import { KubernetesSession } from "../../resources/kubernetes/kubernetes_session.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import {
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../resources/cluster/cluster_endpoint.ts";
+import { KubernetesServices } from "../../resources/kubernetes/services.ts";
+import { KubernetesSession } from "../../resources/kubernetes/session.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 
 /** Creates the controller. The cached Kubernetes status is deleted before the cluster. */

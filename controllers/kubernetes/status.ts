@@ -10,7 +10,7 @@ import { defineCollector } from "../../cosi/collector.ts";
 import type { Controller } from "../../cosi/controller.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 
 export function kubernetesStatusController(

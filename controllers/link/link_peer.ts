@@ -12,8 +12,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { PeerConfig, PeerTable } from "../../link/peers.ts";
-import { hasRevokedKey, Link } from "../../resources/link/link.ts";
-import { LinkStatus } from "../../resources/link/link_status.ts";
+import { hasRevokedKey, Link, LinkStatus } from "../../resources/link/link.ts";
 
 /** Creates the controller; the peer is removed before its Link may be destroyed. */
 export function linkPeerController({ peers }: { readonly peers: PeerTable }): Controller {

@@ -3,8 +3,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import type { PeerConfig, PeerTable } from "../../link/peers.ts";
-import { Link } from "../../resources/link/link.ts";
-import { LinkStatus } from "../../resources/link/link_status.ts";
+import { Link, LinkStatus } from "../../resources/link/link.ts";
 import { linkPeerController, planLinkPeer } from "./link_peer.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

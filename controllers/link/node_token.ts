@@ -17,14 +17,13 @@ import {
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
-import { Link } from "../../resources/link/link.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { fingerprintOf, physicalMacAddresses } from "./hardware.ts";
 

@@ -8,12 +8,10 @@ import {
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
-import { Link } from "../../resources/link/link.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { Link, NodeUniqueToken, NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { nodeTokenController, planNodeToken } from "./node_token.ts";
 import { nodeTokenStatusController, planNodeTokenStatus } from "./node_token_status.ts";
 

@@ -34,10 +34,12 @@ import {
   LABEL_WORKER_ROLE,
   LABEL_ZONE,
 } from "../../resources/labels.ts";
-import type { Machine } from "../../resources/machine/machine.ts";
-import { isPhysicalDisk } from "../../resources/machine/physical_disk.ts";
-import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import {
+  isPhysicalDisk,
+  type Machine,
+  type MachineStatusSnapshot,
+} from "../../resources/machine/machine.ts";
+import type { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { MachineInventory } from "./inventory.ts";
 
 /** The inputs of the labels, in addition to the machine and its inventory. */

@@ -17,7 +17,7 @@ import {
 } from "../../resources/talos_cache/hardware.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosPlatformMetadata, TalosVersion } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { inventoryOf } from "./inventory.ts";
 import { type LabelFacts, labelsOf } from "./machine_labels.ts";

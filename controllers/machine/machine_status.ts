@@ -14,26 +14,27 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineStatusSpec_Role as Role } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { KMSRefusal } from "../../resources/encryption/kms_refusal.ts";
+import { KMSRefusal } from "../../resources/encryption/kms.ts";
 import {
   LABEL_ARCH,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_INVALID_STATE,
 } from "../../resources/labels.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { JoinRefusal } from "../../resources/link/admission.ts";
+import {
+  Machine,
+  MachineLabel,
+  MachineStatus,
+  MachineStatusSnapshot,
+} from "../../resources/machine/machine.ts";
 import { EncryptionReason } from "../../resources/reasons/encryption.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { imageLabelsOf, safeLabels } from "./image_labels.ts";
 import { COPY_INPUTS, inventoryOf, type MachineInventory } from "./inventory.ts";
 import { labelsOf } from "./machine_labels.ts";
 import { powerStateOf, withProviderLabels } from "../provider/static_machine.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 import { BOOT } from "../talos/target.ts";
 
 const INPUTS = {

@@ -4,15 +4,14 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import type { Resource } from "../../cosi/resource.ts";
 import { startHarness } from "../../cosi/testing.ts";
 import { LABEL_CACHED_MACHINE, LABEL_INVALID_STATE } from "../../resources/labels.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { JoinRefusal } from "../../resources/link/admission.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import {
   TalosExtensionStatus,
   TalosPlatformMetadata,
   TalosVersion,
 } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { machineStatusController } from "./machine_status.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

@@ -11,7 +11,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { derived, type Found, group, one, quiet } from "../../cosi/inputs.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
 
 const { disks, systemDisks, extensions, versions } = COPY_INPUTS;

@@ -9,8 +9,7 @@
 
 import { derived, one } from "../../cosi/inputs.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { NodeUniqueToken, NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { BOOT } from "../talos/target.ts";
 
 /** The token's value, or `undefined` until the machine has it in its current boot. */

@@ -31,8 +31,10 @@ import {
   UPGRADE_OUTCOMES,
   urgencyOf,
 } from "../../resources/notifications/events.ts";
-import { NotificationAlert } from "../../resources/notifications/notification_alert.ts";
-import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
+import {
+  NotificationAlert,
+  NotificationMessage,
+} from "../../resources/notifications/notifications.ts";
 import type { Alert } from "./findings.ts";
 
 /** A message in an outbox. */

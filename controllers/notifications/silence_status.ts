@@ -10,7 +10,7 @@ import { printTime } from "../../resources/maintenance/hold.ts";
 import {
   NotificationSilence,
   NotificationSilenceStatus,
-} from "../../resources/notifications/notification_silence.ts";
+} from "../../resources/notifications/notifications.ts";
 import { silenceOf } from "../../resources/notifications/settings.ts";
 
 /** A timer cannot wait for months. */

@@ -18,10 +18,12 @@ import { refOf, type Resource } from "../../cosi/resource.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { credentialId, valueForCa } from "../../resources/config/credentials.ts";
-import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import {
+  NotificationMessage,
+  NotificationSilence,
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../resources/notifications/notifications.ts";
 import {
   acceptsEvent,
   activeSilences,

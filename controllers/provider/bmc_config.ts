@@ -10,9 +10,8 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import { BMCConfig } from "../../resources/provider/bmc_config.ts";
+import { BMCConfig, InfraMachineBMCConfig } from "../../resources/provider/bmc_config.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineBMCConfig } from "../../resources/provider/infra_machine_bmc_config.ts";
 import { originLabels } from "./provider_labels.ts";
 
 export function bmcConfigController(): Controller {

@@ -32,7 +32,7 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_INFRA_PROVIDER_ID,
@@ -42,14 +42,16 @@ import {
   LABEL_REQUEST_IN_USE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
+import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider.ts";
 
 /** Requeue interval while a machine leaves its cluster, in ms. */
 const REQUEUE_MS = 3_000;

@@ -9,7 +9,7 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
@@ -17,9 +17,11 @@ import {
   LABEL_INFRA_PROVIDER_ID,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { clusterMachineRequestStatusController } from "./cluster_machine_request_status.ts";
 
 const CONTROLLER = "provider.ClusterMachineRequestStatusController";

@@ -17,12 +17,14 @@ import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_STATIC_PROVIDER,
 } from "../../resources/labels.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/join_config.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
-import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+  InfraProviderHealthStatus,
+  InfraProviderStatus,
+} from "../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";

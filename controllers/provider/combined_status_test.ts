@@ -2,10 +2,12 @@
 
 import { match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
-import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
-import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+  InfraProviderHealthStatus,
+  InfraProviderStatus,
+} from "../../resources/provider/infra_provider.ts";
 import { combinedStatusController } from "./combined_status.ts";
 
 Deno.test("a provider is connected for three heartbeats, by the server's clock", async () => {

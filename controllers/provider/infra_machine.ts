@@ -23,8 +23,8 @@ import {
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_ENDED_POWER_OFF as ENDED_POWER_OFF,
   ANNOTATION_LAST_FAILURE,
@@ -37,15 +37,17 @@ import {
   LABEL_READY_TO_USE,
   LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { digestOfToken, InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineBMCConfig } from "../../resources/provider/infra_machine_bmc_config.ts";
-import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { NodeUniqueToken } from "../../resources/link/link.ts";
+import { MachineInstallation } from "../../resources/machine/installation.ts";
+import { MachineStatus, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
+import {
+  digestOfToken,
+  InfraMachine,
+  InfraMachineConfig,
+  InfraMachineRegistration,
+  InfraMachineStatus,
+} from "../../resources/provider/infra_machine.ts";
+import { InfraMachineBMCConfig } from "../../resources/provider/bmc_config.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { membershipLabels, originLabels } from "./provider_labels.ts";

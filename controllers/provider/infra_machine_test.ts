@@ -5,17 +5,19 @@ import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_SET,
   LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import {
+  InfraMachine,
+  InfraMachineConfig,
+  InfraMachineRegistration,
+  InfraMachineStatus,
+} from "../../resources/provider/infra_machine.ts";
 import { infraMachineController } from "./infra_machine.ts";
 
 const ACCEPTED = { acceptanceStatus: InfraMachineConfigSpec_AcceptanceStatus.ACCEPTED };

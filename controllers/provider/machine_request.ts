@@ -26,7 +26,7 @@ import {
 import type { Desired, PlanMany } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
@@ -34,11 +34,13 @@ import {
   LABEL_RELEASED,
   LABEL_REQUEST_IN_USE,
 } from "../../resources/labels.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/join_config.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
+import {
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import { membershipLabels } from "./provider_labels.ts";
 import type { Clock } from "../../base/clock.ts";

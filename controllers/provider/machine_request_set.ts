@@ -22,22 +22,24 @@ import {
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet, MAX_REQUESTS } from "../../resources/provider/machine_request_set.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
+import {
+  MachineRequest,
+  MachineRequestSet,
+  MAX_REQUESTS,
+} from "../../resources/provider/machine_request.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import { allocationOf } from "../../resources/cluster/set_allocation.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { membershipLabels } from "./provider_labels.ts";
-import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),

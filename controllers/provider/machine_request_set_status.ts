@@ -10,10 +10,12 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { many } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_REQUEST_SET } from "../../resources/labels.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { MachineRequestSetStatus } from "../../resources/provider/machine_request_set_status.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequestSet,
+  MachineRequestSetStatus,
+} from "../../resources/provider/machine_request.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 
 const INPUTS = {

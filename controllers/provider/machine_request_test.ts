@@ -2,17 +2,19 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_RELEASED,
 } from "../../resources/labels.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
+import {
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { machineRequestController } from "./machine_request.ts";
 
 const ORDER = { providerId: "p", talosVersion: "1.12.11" };

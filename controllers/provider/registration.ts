@@ -10,7 +10,7 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one, quiet } from "../../cosi/inputs.ts";
 import type { PlanMany } from "../../cosi/plan.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
@@ -18,7 +18,7 @@ import {
   LABEL_REQUEST_IN_USE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
 import { originLabels } from "./provider_labels.ts";
 
 export function registrationController(): Controller {

@@ -23,9 +23,8 @@ import {
   LABEL_READY_TO_USE,
   LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
-import type { MachineStatus } from "../../resources/machine/machine_status.ts";
-import type { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import type { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import type { MachineStatus } from "../../resources/machine/machine.ts";
+import type { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { ProviderReason } from "../../resources/reasons/provider.ts";
 import { originLabels } from "./provider_labels.ts";

@@ -5,7 +5,7 @@
 import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { parseVersion, talosMinor } from "../../lang/version.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
-import type { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import type { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { isNewerPatch, isPreRelease } from "../../resources/release/channel.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";

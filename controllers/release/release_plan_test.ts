@@ -11,7 +11,7 @@ import {
 } from "../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS, ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { planRelease, type ReleaseFacts } from "./release_plan.ts";

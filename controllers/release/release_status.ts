@@ -23,24 +23,23 @@ import {
 import type { Resource } from "../../cosi/resource.ts";
 import { draftOf } from "../../cosi/typed.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
-import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesUpgradeStatus, KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { releaseDelayOf } from "../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/rotation.ts";
 import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   isTalosUpgrading,
+  OfferedTalosVersion,
   TalosUpgradeStatus,
-} from "../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+} from "../../resources/talos/talos_version.ts";
 import type { ChangePort } from "../changes/port.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { type ChannelUpgrade, planRelease } from "./release_plan.ts";

@@ -14,15 +14,14 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { releaseStatusController } from "./release_status.ts";
 
 const VERSIONS = { talosVersion: "1.12.1", kubernetesVersion: "1.34.1" };

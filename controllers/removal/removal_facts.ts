@@ -13,18 +13,23 @@ import {
   unread,
 } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { type DataDisk, DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import {
+  type DataDisk,
+  DisruptionPurpose,
+  MachineDisruptionSpec_Step as DisruptionStep,
+} from "../../proto/gen/batuta/disruption_pb.ts";
 import { type MachineRemoval, RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -37,7 +42,7 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../resources/maintenance/disruption.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
@@ -53,7 +58,6 @@ import {
   runFinalCheck,
   UNCHECKED,
 } from "../disruption/final_check.ts";
-import { MachineDisruptionSpec_Step as DisruptionStep } from "../../proto/gen/batuta/disruption_pb.ts";
 import { findMachineNode, isStaying, type MachineNode } from "../disruption/machine_node.ts";
 import { HAS_HEALTH_CHECKS } from "../disruption/policy.ts";
 import { listConnected } from "../etcd/survey.ts";

@@ -2,15 +2,15 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createWorld, type World } from "../disruption/testing_world.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { gatherRemovalFacts } from "./removal_facts.ts";
 import { fakeTarget } from "../etcd/testing.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { instantMs } from "../../cosi/resource.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { NodeForceDestroyRequest } from "../../resources/cluster/machine_set.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 
 /** Reads the facts of a removal that is at this step, in a cluster that the machine joined at `joinedMs`. */

@@ -26,7 +26,7 @@ import {
 } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";

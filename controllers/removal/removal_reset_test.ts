@@ -6,7 +6,7 @@ import { fakeResource, type SpecInit } from "../../cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { planRemoval } from "./removal_plan.ts";
 import { fakeFinalCheck } from "../disruption/testing.ts";
 

@@ -8,7 +8,7 @@ import { Secret } from "../../base/redact.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
 import type { EtcdMembership, RemovalFacts } from "./removal_facts.ts";
 import { planRemoval } from "./removal_plan.ts";

@@ -5,12 +5,11 @@ import { startHarness } from "../../cosi/testing.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../proto/gen/batuta/recovery_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { systemClock } from "../../base/clock.ts";
-import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,

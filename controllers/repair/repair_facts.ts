@@ -17,9 +17,9 @@ import type { ClusterRepairStatusSpec } from "../../proto/gen/batuta/maintenance
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_REPLACE,
@@ -44,7 +44,7 @@ import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";
 import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";

@@ -7,7 +7,7 @@ import {
   ClusterMaintenanceSpecSchema as Schema,
   ClusterRepairStatusSpecSchema,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { needsSlot } from "../../resources/maintenance/cluster_repair_status.ts";
 import type { RepairMember } from "./repair_facts.ts";
 import { planRepair } from "./repair_plan.ts";

@@ -20,18 +20,20 @@ import {
 import type { Resource } from "../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterImportStatus } from "../../resources/cluster/cluster_import_status.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { sourcesOf } from "../../resources/cluster/image_sources.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
-import { KMSStatus } from "../../resources/encryption/kms_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../resources/config/machine_config.ts";
+import { KMSStatus } from "../../resources/encryption/kms.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
+import { SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { splitArguments } from "../../resources/talos/upgrade_rules.ts";
 import { configFacts } from "../../talos/config/documents.ts";
 import { encryptedVolumes, isServerKey } from "../../talos/config/encryption.ts";

@@ -10,7 +10,7 @@
 
 import type { Input } from "../../cosi/inputs.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import type { ManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import type { ManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { PENDING_CONFIG_RISKS } from "./config/machine_facts.ts";
 import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";

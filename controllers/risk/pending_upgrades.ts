@@ -5,13 +5,12 @@
 import { derived, every, many, one } from "../../cosi/inputs.ts";
 import type { MachineUpgradeSpec_ImageRisk as StoredRisk } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { rememberedTalos } from "../upgrade/earlier_images.ts";
 import { findKubernetesDowngrade, findTalosDowngrade } from "./downgrade.ts";
 import type { LocatedRisk, Risk } from "./risk.ts";

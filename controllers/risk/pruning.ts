@@ -19,10 +19,10 @@ import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/s
 import {
   isDryRun,
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
   withoutPosition,
-} from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import type { LocatedRisk, Risk } from "./risk.ts";

@@ -6,9 +6,9 @@ import { formatObjectName, hasKeepPolicy, parseManifests } from "../../lang/yaml
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import {
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_DRY_RUN } from "../../resources/labels.ts";
 import { findPruning } from "./pruning.ts";
 

@@ -3,8 +3,8 @@
 /** Finds the machines whose change is not finished, although they may look ready. @module */
 
 import type { Resource } from "../../cosi/resource.ts";
-import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_status.ts";
 
 /** The IDs of the machines that are being changed, or have not passed the health gate since. */

@@ -19,9 +19,9 @@ import {
 } from "../../cosi/inputs.ts";
 import { instantMs } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { describeFindings } from "../health/checks.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";

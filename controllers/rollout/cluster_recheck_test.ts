@@ -9,15 +9,15 @@ import type { Controller } from "../../cosi/controller.ts";
 import { type Harness, type SpecInit, startHarness } from "../../cosi/testing.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ImagePullRequest } from "../../resources/kubernetes/image_pull_request.ts";
-import { ImagePullStatus } from "../../resources/kubernetes/image_pull_status.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import {
+  ImagePullRequest,
+  ImagePullStatus,
+  KubernetesRollout,
+} from "../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
@@ -25,8 +25,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { TalosUpgradeStatus, UpgradeRollout } from "../../resources/talos/talos_version.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, fakeComponents, HEALTHY_KUBERNETES } from "../health/testing.ts";
 import { kubernetesRolloutController } from "../kubernetes/upgrade/rollout.ts";

@@ -13,9 +13,11 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetConfigStatus } from "../../resources/cluster/machine_set_config_status.ts";
+import {
+  MachineSetConfigStatus,
+  MachineSetSlots,
+} from "../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { clusterLockOf } from "./slot_state.ts";
 

@@ -5,11 +5,11 @@ import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { startHarness } from "../../cosi/testing.ts";
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -3,8 +3,10 @@
 /** Finds the changes to which a blocked drain yields its rollout slot. @module */
 
 import type { Resource } from "../../cosi/resource.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { redactedText } from "../config/apply/config_text.ts";
 import { changedSettings } from "../../talos/config/effects/settings.ts";
 

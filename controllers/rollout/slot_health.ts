@@ -16,13 +16,10 @@ import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  isKubernetesUpgrading,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { describeLastChange } from "../config/apply/last_change.ts";

@@ -7,12 +7,11 @@ import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONNECTED,

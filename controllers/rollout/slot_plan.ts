@@ -16,7 +16,7 @@ import { messageOf, type Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
-import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import type { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../talos/target.ts";

@@ -24,10 +24,10 @@ import type { Metadata, SpecOf } from "../../cosi/resource.ts";
 import type { MachineSetSlotsSpec, MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,

@@ -4,8 +4,10 @@
 
 import type { Found } from "../../cosi/inputs.ts";
 import type { Metadata } from "../../cosi/resource.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import type { SettingChange } from "../../talos/config/effects/settings.ts";
 import { findChanges, hashOf } from "../verification/deferred.ts";
 import type { WaveChange } from "./waves.ts";

@@ -5,8 +5,10 @@ import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict
 import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  type ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { changedSettings } from "../../talos/config/effects/settings.ts";
 import { candidatesOf, type Regression, type SlotMember } from "./slot_queue.ts";
 import { findWaveChange, waveChangeOf } from "./wave_change.ts";

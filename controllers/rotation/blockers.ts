@@ -27,13 +27,14 @@ import {
 import type { Resource } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
@@ -42,7 +43,7 @@ import {
 import { Machine } from "../../resources/machine/machine.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { bundleOfSecrets, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
 import { issueTalosClientCertificate } from "../../talos/config/secrets/certificates.ts";
 import { pemToBase64 } from "../../talos/config/secrets/pem.ts";

@@ -10,8 +10,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { ClusterSecretsRotationStatus, SecretRotation } from "../../resources/rotation/rotation.ts";
 import { rotationOf, stepsOf } from "./steps.ts";
 
 export function clusterSecretsRotationStatusController(): Controller {

@@ -15,16 +15,15 @@ import {
 } from "../../proto/gen/batuta/rotation_pb.ts";
 import type { Probe } from "../../proto/gen/batuta/verification_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { PodRestartStatus, SecretRotation } from "../../resources/rotation/rotation.ts";
 import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../health/gate.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
 import { listNetworkProbes } from "../verification/network_tests.ts";

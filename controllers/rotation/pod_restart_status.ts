@@ -29,7 +29,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { findRestoreHold } from "../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
+import { PodRestartStatus } from "../../resources/rotation/rotation.ts";
 import { findKubernetesTarget } from "../cluster/kubernetes_target.ts";
 import { createHealthGate, HEALTH_POLL_MS } from "../health/gate.ts";
 import { findWriteBlocker } from "../kubernetes/write_blocker.ts";

@@ -7,13 +7,11 @@ import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../proto/gen/batuta/rotation_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { PodRestartStatus, SecretRotation } from "../../resources/rotation/rotation.ts";
 import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
 import { podRestartStatusController } from "./pod_restart_status.ts";
 

@@ -22,21 +22,19 @@ import {
   SecretRotationSpec_Status as Status,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import {
-  isKubernetesUpgrading,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterBootstrapStatus, ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
-import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import {
+  ClusterSecretsRotationStatus,
+  PodRestartStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../resources/rotation/rotation.ts";
 import { bundleOfSecrets, CA_KINDS, type RotatableCa } from "../../talos/config/secrets/bundle.ts";
 import { CA_LIFETIME_MS, createCa } from "../../talos/config/secrets/pki.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
@@ -45,11 +43,8 @@ import { BLOCKER_SOURCES, findBlockers, type VerificationPorts } from "./blocker
 import { CLOCK_LEEWAY_MS, rotationOf, type Step, stepsOf, storedPair } from "./steps.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import {
-  isTalosUpgrading,
-  TalosUpgradeStatus,
-} from "../../resources/talos/talos_upgrade_status.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { isTalosUpgrading, TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { validityOf } from "../../base/clock.ts";
 
 const INPUTS = {

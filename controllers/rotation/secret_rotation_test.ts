@@ -7,16 +7,17 @@ import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../proto/gen/batuta/rotation_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { ClusterBootstrapStatus, ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
-import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import {
+  ClusterSecretsRotationStatus,
+  PodRestartStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../resources/rotation/rotation.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
 import { talosConfigController } from "../cluster/talos_config.ts";
 import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";

@@ -19,8 +19,8 @@ import {
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Phase as Phase,
 } from "../../proto/gen/omni/specs_pb.ts";
-import type { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import type { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import type { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import type { SecretRotation } from "../../resources/rotation/rotation.ts";
 import {
   type Bundle,
   bundleOfSecrets,

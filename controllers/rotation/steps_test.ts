@@ -9,8 +9,8 @@ import {
   ClusterSecretsSpecSchema,
   SecretRotationSpec_Component as Component,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { SecretRotation } from "../../resources/rotation/rotation.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
 import { bundleOfMachine, secretsDuring, stepsOf, storedPair } from "./steps.ts";

@@ -4,8 +4,7 @@
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../proto/gen/batuta/rotation_pb.ts";
-import { PodRestartStatus } from "../../resources/rotation/pod_restart_status.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { PodRestartStatus, SecretRotation } from "../../resources/rotation/rotation.ts";
 
 /** Reports the restarts of every rotation as done. */
 export function withoutPods(): Controller {

@@ -2,7 +2,7 @@
 
 /** Reads the state of a cluster, as far as a staged upgrade needs it. @module */
 
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { describeOwner, versionOwnerOf } from "../../resources/cluster/field_owner.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { type LiveView, type Resource, type ResourceType, writtenMs } from "../../cosi/resource.ts";
@@ -12,22 +12,22 @@ import {
   KubernetesHealthCheckStatusSpec_State as CheckState,
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
-import { EtcdBackupStoreStatus } from "../../resources/backup/etcd_backup_store_status.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdBackupStatus, EtcdManualBackup } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../resources/backup/backup_store.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { nameOf, withNames } from "../../resources/cluster/upgrade_summary.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { delegateOf, GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerOf, sourceOfManager } from "../../resources/git_sources/managed.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../resources/kubernetes/health_check.ts";
+import { KubernetesRollout, KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
+import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/manifests.ts";
 import { manifestStepOf } from "../../resources/kubernetes/manifest_step.ts";
 import {
   ANNOTATION_BACKUP_REQUEST,
@@ -41,13 +41,13 @@ import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/rotation.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,
-} from "../../resources/talos/talos_upgrade_status.ts";
+  UpgradeRollout,
+} from "../../resources/talos/talos_version.ts";
 import type { Versions } from "../../resources/talos/upgrade_path.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { listedNames } from "../../base/words.ts";
 
 /** The types that {@linkcode observeCluster} reads. */

@@ -30,7 +30,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import { EtcdManualBackup } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";

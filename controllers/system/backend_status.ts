@@ -6,7 +6,7 @@ import { defineCollector } from "../../cosi/collector.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { Controller } from "../../cosi/controller.ts";
 import type { CallOptions, Plan } from "../../cosi/plan.ts";
-import { BackendStatus } from "../../resources/system/backend_status.ts";
+import { BackendStatus } from "../../resources/system/server.ts";
 import { StorageReason } from "../../resources/reasons/storage.ts";
 
 /** The result of the last write to the state store. */

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
-import { BackendStatus } from "../../resources/system/backend_status.ts";
+import { BackendStatus } from "../../resources/system/server.ts";
 import {
   type BackendHealth,
   backendStatusController,

@@ -13,7 +13,7 @@ import { derived, first, many, one } from "../../cosi/inputs.ts";
 import type { SpecOf } from "../../cosi/resource.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { BOOT } from "./target.ts";
 
 /** The machine's stage and readiness; absent without a session with this boot. */

@@ -16,7 +16,7 @@ import type { Reader } from "../../cosi/reader.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 
 const INPUTS = { machine: one(Machine), session: one(TalosSessionStatus) };
 

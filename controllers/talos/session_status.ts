@@ -8,8 +8,7 @@ import type { Controller } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import type { CallOptions, Plan } from "../../cosi/plan.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { TalosSession } from "../../resources/talos/talos_session.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSession, TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 
 /** The state of one session. */
 export interface SessionHealth {

@@ -4,8 +4,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { strictEqual } from "node:assert/strict";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import { newMetadata } from "../../cosi/typed.ts";
-import { Link } from "../../resources/link/link.ts";
-import { LinkStatus } from "../../resources/link/link_status.ts";
+import { Link, LinkStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { planTalosSession } from "./session.ts";
 

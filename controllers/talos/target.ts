@@ -25,7 +25,7 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import type { TalosCredentials, TalosTarget } from "../../talos/target.ts";
 
 /** The inputs of a target besides the Machine, for a primary with a machine's ID. */

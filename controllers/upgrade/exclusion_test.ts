@@ -9,20 +9,21 @@ import { type Harness, type SpecInit, startHarness } from "../../cosi/testing.ts
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../proto/gen/batuta/recovery_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { systemClock } from "../../base/clock.ts";
-import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import {
+  ClusterSecretsRotationStatus,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../resources/rotation/rotation.ts";
+import { TalosUpgradeStatus, UpgradeRollout } from "../../resources/talos/talos_version.ts";
 import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
 import { kubernetesRolloutController } from "../kubernetes/upgrade/rollout.ts";
 import { clusterSecretsRotationStatusController } from "../rotation/cluster_secrets_rotation_status.ts";

@@ -9,8 +9,8 @@
 import { listedNames } from "../../base/words.ts";
 import type { Found } from "../../cosi/inputs.ts";
 import { talosMinor } from "../../lang/version.ts";
-import type { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import type { MachineStatus } from "../../resources/machine/machine_status.ts";
+import type { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import type { MachineStatus } from "../../resources/machine/machine.ts";
 import { whyNoTalosStep } from "../../resources/talos/compatibility.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { NODE_MASK_FLAG } from "../../talos/config/convert/corrections.ts";

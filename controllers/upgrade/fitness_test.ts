@@ -2,7 +2,7 @@
 
 import { match, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { pinsEtcdImage, whyUnfit } from "./fitness.ts";
 
 const CONFIG = "version: v1alpha1\nmachine:\n  type: worker\n";

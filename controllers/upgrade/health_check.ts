@@ -21,8 +21,10 @@ import type { Resource } from "../../cosi/resource.ts";
 import type { JobCalls, JobRun } from "../../kubernetes/jobs.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   checkRoundOf,

@@ -9,12 +9,11 @@ import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { TalosKernelCmdline } from "../../resources/talos_cache/runtime.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
-import { KernelArgs } from "../../resources/talos/kernel_args.ts";
-import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { KernelArgs, KernelArgsStatus } from "../../resources/talos/kernel_args.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { isReservedKernelArgument, splitArguments } from "../../resources/talos/upgrade_rules.ts";
 import { schematicParts } from "../../talos/config/schematic_text.ts";
 

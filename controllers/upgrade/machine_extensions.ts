@@ -4,7 +4,7 @@
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
+import { MachineExtensions } from "../../resources/talos/extensions.ts";
 import { REQUESTED_EXTENSIONS } from "../config/image/image_settings.ts";
 
 export function machineExtensionsController(): Controller {

@@ -5,9 +5,8 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import { MachineExtensionsStatusSpec_Item_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
-import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { MachineExtensions, MachineExtensionsStatus } from "../../resources/talos/extensions.ts";
 import { findExtensions } from "../../resources/talos/renamed_extensions.ts";
 import { schematicParts } from "../../talos/config/schematic_text.ts";
 

@@ -18,23 +18,23 @@ import {
   type ReaderOf,
 } from "../../cosi/inputs.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../resources/config/machine_config.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../resources/labels.ts";
-import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { MachineInstallation } from "../../resources/machine/installation.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
+import { OfferedTalosVersion, UpgradeRollout } from "../../resources/talos/talos_version.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { RUNS_SIGNED_IMAGE } from "../config/image/running_image.ts";

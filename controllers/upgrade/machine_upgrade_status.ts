@@ -15,8 +15,11 @@ import {
   MachineUpgradeSpec_Step as Step,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
-import { describeUpgrade, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { MachineUpgradeStatus } from "../../resources/machine/machine_upgrade_status.ts";
+import {
+  describeUpgrade,
+  MachineUpgrade,
+  MachineUpgradeStatus,
+} from "../../resources/machine/machine_upgrade.ts";
 
 export function machineUpgradeStatusController(): Controller {
   return defineController({

@@ -5,13 +5,15 @@ import { type Harness, startHarness } from "../../cosi/testing.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { systemClock } from "../../base/clock.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../resources/config/machine_config.ts";
 import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { machineUpgradeController } from "./machine_upgrade.ts";
 import type { UpgradePorts } from "./upgrade_calls.ts";

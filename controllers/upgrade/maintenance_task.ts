@@ -11,14 +11,14 @@ import { derived, every, type FactsOf, first, one, outside, quiet } from "../../
 import type { SpecOf } from "../../cosi/resource.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineJoinConfig } from "../../resources/link/join_config.ts";
 import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";

@@ -18,7 +18,7 @@ import {
   MaintenanceTaskStatusSpec_Step as Step,
   type MaintenanceTaskStatusSpecSchema,
 } from "../../proto/gen/batuta/installation_pb.ts";
-import type { MachineStatus } from "../../resources/machine/machine_status.ts";
+import type { MachineStatus } from "../../resources/machine/machine.ts";
 import {
   isTaskActive,
   type MaintenanceTask,

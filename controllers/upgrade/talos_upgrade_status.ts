@@ -14,7 +14,7 @@ import {
 import { every, type FactsOf, many, one } from "../../cosi/inputs.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   describeUpgrade,
@@ -24,9 +24,12 @@ import {
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
-import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import {
+  isReverting,
+  OfferedTalosVersion,
+  TalosUpgradeStatus,
+  UpgradeRollout,
+} from "../../resources/talos/talos_version.ts";
 import { listed } from "../cluster/listed.ts";
 import { admissionKeyOf } from "./upgrade_facts.ts";
 import { listFailed } from "./upgrade_order.ts";

@@ -7,7 +7,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import type { InstallImageSource } from "../config/install/install_image.ts";
 import { findTalosDowngrade } from "../risk/downgrade.ts";
 import {

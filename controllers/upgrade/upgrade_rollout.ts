@@ -16,15 +16,15 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { disruptionBudgetOf } from "../../resources/cluster/disruption_budget.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
 import { ClusterDisruptions } from "../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
@@ -32,9 +32,12 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/rotation.ts";
+import {
+  isReverting,
+  TalosUpgradeStatus,
+  UpgradeRollout,
+} from "../../resources/talos/talos_version.ts";
 import { createHealthGate, type HealthPorts } from "../health/gate.ts";
 import {
   type ClusterRegression,

@@ -9,8 +9,10 @@ import {
   ConfigVerificationSpec_Phase as Phase,
   Probe_Result as Result,
 } from "../../proto/gen/batuta/verification_pb.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { nameSettings } from "../../talos/config/effects/warnings.ts";

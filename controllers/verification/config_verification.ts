@@ -27,23 +27,21 @@ import {
   type Probe,
   Probe_Result as Result,
 } from "../../proto/gen/batuta/verification_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
-import {
-  isKubernetesUpgrading,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { RiskPolicy } from "../../resources/risk/risk.ts";
 import { documentsOf } from "../config/apply/config_text.ts";

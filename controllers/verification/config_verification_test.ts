@@ -6,10 +6,11 @@ import { fakeResource } from "../../cosi/testing.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../resources/labels.ts";
 import { checkHealth, isBroken } from "./config_verification.ts";
 import { isDispensable } from "./deferred.ts";

@@ -7,8 +7,8 @@ import type { Resource } from "../../cosi/resource.ts";
 import { PROBE_KINDS, type ProbeKind } from "../../lang/probe_kinds.ts";
 import type { MachineSetSlotsSpec } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { DeferredChange } from "../../proto/gen/batuta/verification_pb.ts";
-import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import {
   assumeHashes,

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, doesNotMatch, notDeepStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { redactedText, secretHashesOf } from "../config/apply/config_text.ts";
 import { findDeferred } from "./deferred.ts";
 

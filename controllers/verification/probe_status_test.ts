@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import {
   ClusterProbeStatus,
   ConfigVerification,

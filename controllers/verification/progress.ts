@@ -4,8 +4,10 @@
 
 import { createHash } from "node:crypto";
 import type { Resource } from "../../cosi/resource.ts";
-import type { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import type { ConfigVerification } from "../../resources/config/config_verification.ts";
 import type { SettingChange, Settings } from "../../talos/config/effects/settings.ts";
 import { desiredSettings, findDeferred, runningSettings } from "./deferred.ts";

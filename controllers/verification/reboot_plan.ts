@@ -20,7 +20,7 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { ConfigVerificationSpec_Phase as Phase } from "../../proto/gen/batuta/verification_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { RebootVerification } from "../../resources/config/config_verification.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";

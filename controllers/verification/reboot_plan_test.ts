@@ -9,7 +9,7 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { Probe_Result as Result, ProbeSchema } from "../../proto/gen/batuta/verification_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { RebootVerification } from "../../resources/config/config_verification.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { admitReboot, planRebootVerification, type RebootFacts } from "./reboot_plan.ts";

@@ -8,10 +8,12 @@ import type { NetworkProbeCalls } from "../../kubernetes/network_probe.ts";
 import type { ProbePodCalls } from "../../kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import {
+  type ClusterMachine,
+  ClusterMachineStatus,
+} from "../../resources/cluster/cluster_machine.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

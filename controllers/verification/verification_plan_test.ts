@@ -12,8 +12,10 @@ import {
 } from "../../proto/gen/batuta/verification_pb.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { redactedText } from "../config/apply/config_text.ts";

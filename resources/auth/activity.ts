@@ -9,9 +9,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Timestamp, timestampDate, TimestampSchema } from "@bufbuild/protobuf/wkt";
 import type { Resource } from "../../cosi/resource.ts";
-import type { IdentityLastActive } from "./identity_last_active.ts";
-import type { PublicKey } from "./public_key.ts";
-import type { PublicKeyLastActive } from "./public_key_last_active.ts";
+import type { IdentityLastActive, PublicKey, PublicKeyLastActive } from "./accounts.ts";
 
 /** A service account's public key, as the API shows it. */
 export interface ShownKey {

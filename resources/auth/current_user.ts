@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The CurrentUser resource, which tells an API caller its own identity and role. @module */
+/** The caller and its permissions. @module */
 
 import { defineResource } from "../../cosi/resource.ts";
-import { CurrentUserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import {
+  ClusterPermissionsSpecSchema,
+  CurrentUserSpecSchema,
+  PermissionsSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_EVERYBODY } from "../permissions.ts";
 
 /** The ID of the only CurrentUser resource. */
@@ -23,5 +27,27 @@ export const CurrentUser = defineResource({
       jsonPath: "{.role}",
     }],
   },
+  ephemeral: true,
+});
+
+/** The caller's permissions; there is only one. */
+export const Permission = defineResource({
+  type: "Permissions.omni.sidero.dev",
+  namespace: "virtual",
+  schema: PermissionsSpecSchema,
+  writer: "server/api/caller_permissions.ts",
+  permissions: FOR_EVERYBODY,
+  access: "readOnly",
+  ephemeral: true,
+});
+
+/** The caller's permissions on a cluster; the ID is the cluster's name. */
+export const ClusterPermission = defineResource({
+  type: "ClusterPermissions.omni.sidero.dev",
+  namespace: "virtual",
+  schema: ClusterPermissionsSpecSchema,
+  writer: "server/api/caller_permissions.ts",
+  permissions: FOR_EVERYBODY,
+  access: "readOnly",
   ephemeral: true,
 });

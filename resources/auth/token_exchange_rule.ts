@@ -10,7 +10,7 @@ import {
 } from "../../proto/gen/batuta/token_pb.ts";
 import { writableFor } from "../access.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
-import type { PublicKey } from "./public_key.ts";
+import type { PublicKey } from "./accounts.ts";
 
 /** Lets the CI jobs whose OIDC ID token has certain claims act as a service account. */
 export const TokenExchangeRule = defineResource({

@@ -12,17 +12,18 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../base/shell.ts";
 import type { Refuse } from "../../cosi/resource.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { ClusterUUID } from "../cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../cluster/cluster_identity.ts";
 import type { MachineSet } from "../cluster/machine_set.ts";
 import { ANNOTATION_RESTORE_FROM, LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { defineRules, hasChanged, onWrite, type Rule, type RuleContext } from "../rules.ts";
-import { FeaturesConfig } from "../system/features_config.ts";
-import { DeletedCluster } from "./deleted_cluster.ts";
-import { EtcdBackup } from "./etcd_backup.ts";
-import { EtcdBackupKey } from "./etcd_backup_key.ts";
-import { EtcdBackupS3Config, S3_CONFIG_ID } from "./etcd_backup_s3_config.ts";
-import { EtcdBackupStoreStatus, NO_STORE } from "./etcd_backup_store_status.ts";
-import { EtcdManualBackup } from "./etcd_manual_backup.ts";
+import { FeaturesConfig } from "../system/server.ts";
+import { DeletedCluster, EtcdBackup, EtcdBackupKey, EtcdManualBackup } from "./etcd_backups.ts";
+import {
+  EtcdBackupS3Config,
+  EtcdBackupStoreStatus,
+  NO_STORE,
+  S3_CONFIG_ID,
+} from "./backup_store.ts";
 import { EtcdRecovery } from "./etcd_recovery.ts";
 import { SERVER_BACKUP_ID, ServerBackupRequest } from "./server_backup.ts";
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import type { ResourceType } from "../../cosi/resource.ts";
-import { DeletedCluster } from "./deleted_cluster.ts";
-import { EtcdBackupEncryption } from "./etcd_backup_encryption.ts";
-import { EtcdBackupKey } from "./etcd_backup_key.ts";
-import { EtcdBackupOverallStatus } from "./etcd_backup_overall_status.ts";
-import { EtcdBackupS3Config } from "./etcd_backup_s3_config.ts";
-import { EtcdBackupStatus } from "./etcd_backup_status.ts";
-import { EtcdBackupStoreStatus } from "./etcd_backup_store_status.ts";
-import { EtcdManualBackup } from "./etcd_manual_backup.ts";
-import { EtcdRecovery } from "./etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "./etcd_recovery_status.ts";
+import {
+  DeletedCluster,
+  EtcdBackupEncryption,
+  EtcdBackupKey,
+  EtcdBackupOverallStatus,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+} from "./etcd_backups.ts";
+import { EtcdBackupS3Config, EtcdBackupStoreStatus } from "./backup_store.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "./etcd_recovery.ts";
 import { ServerBackupRequest, ServerBackupStatus } from "./server_backup.ts";
 
 /** The resource types of backups and restores. */

@@ -21,8 +21,8 @@ import { Machine } from "../machine/machine.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { annotationField, type Rule, type RuleContext } from "../rules.ts";
 import { isDetaching, isImporting } from "./adoption.ts";
-import { ClusterImportStatus } from "./cluster_import_status.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
+import { ClusterImportStatus } from "./handover.ts";
+import { MachineSetNode } from "./machine_set.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;

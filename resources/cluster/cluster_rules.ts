@@ -15,7 +15,7 @@ import {
   onWrite,
   type Rule,
 } from "../rules.ts";
-import { FeaturesConfig } from "../system/features_config.ts";
+import { FeaturesConfig } from "../system/server.ts";
 import { isDetaching, REMOVED_BY_UNLOCK } from "./adoption.ts";
 import { checkAdoptionAnnotations, checkDetach, checkImport } from "./adoption_rules.ts";
 import { Cluster } from "./cluster.ts";

@@ -6,7 +6,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_WAS_READY } from "../labels.ts";
 import type { Cluster } from "./cluster.ts";
-import type { ClusterStatus } from "./cluster_status.ts";
+import type { ClusterStatus } from "./cluster_statuses.ts";
 
 /** All states. They are published as label values. */
 export const CLUSTER_STATES = ["ready", "not_ready", "creating", "scaling", "deleting"] as const;

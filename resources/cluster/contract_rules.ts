@@ -10,7 +10,7 @@ import { annotationField, type Rule } from "../rules.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { isImporting } from "./adoption.ts";
-import { ClusterConfigVersion } from "./cluster_config_version.ts";
+import { ClusterConfigVersion } from "./cluster_identity.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 
 const FIELD = annotationField(SETTINGS.contract.key);

@@ -11,7 +11,7 @@ import { RISK_POLICY_ID, RiskPolicy } from "../risk/risk.ts";
 import { annotationField, isWrite, type Rule, type RuleContext } from "../rules.ts";
 import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
+import { MachineSetNode } from "./machine_set.ts";
 import { allocationOf, sizeOf } from "./set_allocation.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 

@@ -11,9 +11,9 @@
  */
 
 import type { Resource } from "../../cosi/resource.ts";
-import type { FeaturesConfig } from "../system/features_config.ts";
+import type { FeaturesConfig } from "../system/server.ts";
 import type { Cluster } from "./cluster.ts";
-import type { ClusterConfigVersion } from "./cluster_config_version.ts";
+import type { ClusterConfigVersion } from "./cluster_identity.ts";
 
 type Version = Resource<typeof ClusterConfigVersion>;
 

@@ -5,14 +5,14 @@
 import type { Metadata } from "../../cosi/resource.ts";
 import { talosMinor } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { KMS_STATUS_ID, KMSStatus } from "../encryption/kms_status.ts";
+import { KMS_STATUS_ID, KMSStatus } from "../encryption/kms.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { isImporting } from "./adoption.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
+import { MachineSetNode } from "./machine_set.ts";
 
 const FIELD = "spec.features.diskEncryption";
 

@@ -13,8 +13,8 @@ import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { annotationField, hasChanged, type Rule } from "../rules.ts";
 import { isImporting } from "./adoption.ts";
-import { ClusterBootstrapStatus } from "./cluster_bootstrap_status.ts";
-import { LoadBalancerConfig } from "./load_balancer_config.ts";
+import { ClusterBootstrapStatus } from "./cluster_statuses.ts";
+import { LoadBalancerConfig } from "./cluster_endpoint.ts";
 import { addressOf } from "./own_endpoint.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 

@@ -6,10 +6,9 @@ import { sh } from "../../base/shell.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../labels.ts";
 import { annotationField, type Rule } from "../rules.ts";
-import { FeaturesConfig } from "../system/features_config.ts";
-import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../talos/talos_version.ts";
-import { ClusterConfigVersion } from "./cluster_config_version.ts";
+import { FeaturesConfig } from "../system/server.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../talos/talos_version.ts";
+import { ClusterConfigVersion } from "./cluster_identity.ts";
 import { sourcesOf } from "./image_sources.ts";
 
 /** Refuses a move to unknown sources, and a version from a factory that the cluster does not use. */

@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** A machine set and its machines. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
-import { MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import {
+  MachineSetNodeSpecSchema,
+  MachineSetSpecSchema,
+  NodeForceDestroyRequestSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy } from "../field_policy.ts";
-import { IN_CLUSTER } from "../permissions.ts";
+import { IN_CLUSTER, OF_SERVER } from "../permissions.ts";
 
 /** Machines of one role in a cluster: the control plane or a group of workers. */
 export const MachineSet = defineResource({
@@ -26,5 +32,34 @@ export const MachineSet = defineResource({
       machineAllocation: readBy("cluster.MachineSetNodeController"),
       bootstrapSpec: readBy("cluster.ClusterBootstrapStatusController"),
     },
+  }),
+});
+
+/**
+ * Adds a machine to a machine set; the ID is the machine's UUID. Users can also lock and delete the
+ * MachineSetNodes that the server created from a machine class.
+ */
+export const MachineSetNode = defineResource({
+  type: "MachineSetNodes.omni.sidero.dev",
+  namespace: "default",
+  schema: MachineSetNodeSpecSchema,
+  writer: "clients",
+  permissions: IN_CLUSTER,
+  access: writable(MachineSetNodeSpecSchema, {
+    reader: readBy("cluster.ClusterMachineController"),
+    fields: {},
+  }),
+});
+
+/** Force-removes a machine from its cluster; the ID is the machine's UUID. */
+export const NodeForceDestroyRequest = defineResource({
+  type: "NodeForceDestroyRequests.omni.sidero.dev",
+  namespace: "default",
+  schema: NodeForceDestroyRequestSpecSchema,
+  writer: "clients",
+  permissions: { ...OF_SERVER, cluster: { by: "machine", may: "write" } },
+  access: writable(NodeForceDestroyRequestSpecSchema, {
+    reader: readBy("config.ClusterMachineConfigStatusController"),
+    fields: {},
   }),
 });

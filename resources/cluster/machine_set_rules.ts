@@ -19,7 +19,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../labels.ts";
-import { MachineClass } from "../machine/machine_class.ts";
+import { MachineClass } from "../machine/machine.ts";
 import {
   defineRules,
   fixedLabels,
@@ -34,8 +34,7 @@ import {
 import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
 import { checkLastControlPlane, checkSetProtection } from "./deletion_protection.ts";
-import { MachineSet } from "./machine_set.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "./machine_set.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
 import { checkBootstrapSpec } from "../backup/backup_rules.ts";

@@ -4,28 +4,24 @@
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { sh } from "../../base/shell.ts";
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import type { Metadata, Refuse, ResourceType } from "../../cosi/resource.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
-import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
-import { KubernetesManifestGroup } from "../kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
+import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../labels.ts";
-import { GRPCTunnelConfig } from "../link/grpc_tunnel_config.ts";
-import { MachineInstallDiskConfig } from "../machine/machine_install_disk_config.ts";
-import { MachineLabel } from "../machine/machine_label.ts";
+import { GRPCTunnelConfig } from "../link/join_config.ts";
+import { MachineInstallDiskConfig } from "../machine/installation.ts";
+import { MachineLabel } from "../machine/machine.ts";
 import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { RiskAcknowledgement } from "../risk/risk.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { ClusterSite } from "../site/site.ts";
-import { ExtensionsConfiguration } from "../talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../talos/extensions.ts";
 import { KernelArgs } from "../talos/kernel_args.ts";
 import { Cluster } from "./cluster.ts";
-import { ClusterMove } from "./cluster_move.ts";
-import { ClusterTemplateRecord } from "./cluster_template_record.ts";
-import { MachineSet } from "./machine_set.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
-import { NodeForceDestroyRequest } from "./node_force_destroy_request.ts";
-import type { Refuse } from "../../cosi/resource.ts";
+import { ClusterMove, ClusterTemplateRecord } from "./handover.ts";
+import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "./machine_set.ts";
 
 /** The types of a cluster's definition, by what links a resource to the cluster. */
 export const DEFINITION: Readonly<Record<"id" | "label" | "machine", readonly ResourceType[]>> = {

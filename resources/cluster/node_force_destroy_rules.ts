@@ -3,7 +3,7 @@
 import type { NodeForceDestroyRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { defineRules, requireMachineId, type Rule } from "../rules.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
-import { NodeForceDestroyRequest } from "./node_force_destroy_request.ts";
+import { NodeForceDestroyRequest } from "./machine_set.ts";
 
 const checkInCluster: Rule<typeof NodeForceDestroyRequestSpecSchema> = (
   { verb, metadata },

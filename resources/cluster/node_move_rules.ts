@@ -20,12 +20,12 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../labels.ts";
-import { MachineStatus } from "../machine/machine_status.ts";
+import { MachineStatus } from "../machine/machine.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { Cluster } from "./cluster.ts";
 import { MachineSet } from "./machine_set.ts";
-import { MachineSetSlots } from "./machine_set_slots.ts";
+import { MachineSetSlots } from "./machine_set_statuses.ts";
 
 /** Whether two versions of a MachineSetNode are in different sets. */
 export function isMove(before: Metadata | undefined, after: Metadata | undefined): boolean {

@@ -16,7 +16,7 @@ import {
   ANNOTATION_REPLACE,
   ANNOTATION_SCALED_DOWN,
 } from "../labels.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
+import { MachineSetNode } from "./machine_set.ts";
 
 /** The annotations that the allocation sets on a node that is being deleted. */
 export const REMOVAL_ANNOTATIONS = [

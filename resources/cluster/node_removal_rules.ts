@@ -9,11 +9,8 @@ import { Link } from "../link/link.ts";
 import { MachineRequest } from "../provider/machine_request.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { Cluster } from "./cluster.ts";
-import { ClusterMachine } from "./cluster_machine.ts";
-import { ClusterMachineIdentity } from "./cluster_machine_identity.ts";
-import { MachineSet } from "./machine_set.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
-import { NodeForceDestroyRequest } from "./node_force_destroy_request.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "./cluster_machine.ts";
+import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "./machine_set.ts";
 import { cancelsRemoval, isRemovalCancelable } from "./node_removal.ts";
 
 /** A rule for the updates of a MachineSetNode. */

@@ -4,9 +4,9 @@
 
 import type { LiveView, Resource } from "../../cosi/resource.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
-import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
+import { KubernetesUpgradeStatus } from "../kubernetes/upgrade.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
-import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../talos/talos_version.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** The options of `ctl cluster upgrade`. */

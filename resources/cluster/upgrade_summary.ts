@@ -5,10 +5,9 @@
 import type { LiveView, Resource } from "../../cosi/resource.ts";
 import { isLowerVersion } from "../../lang/version.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "./cluster_machine_status.ts";
-import { MachineSet } from "./machine_set.ts";
-import { MachineSetNode } from "./machine_set_node.ts";
-import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
+import { ClusterMachineStatus } from "./cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "./machine_set.ts";
+import { KubernetesUpgradeStatus } from "../kubernetes/upgrade.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CONNECTED,

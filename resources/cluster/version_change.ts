@@ -11,10 +11,10 @@ import type { Resource } from "../../cosi/resource.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
-import { isKubernetesUpgrading, KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
-import { ClusterSecretsRotationStatus } from "../rotation/cluster_secrets_rotation_status.ts";
+import { ClusterSecretsRotationStatus } from "../rotation/rotation.ts";
 import type { RuleContext } from "../rules.ts";
 import {
   talosOf,
@@ -22,8 +22,11 @@ import {
   whyNoKubernetesStep,
   whyNoTalosStep,
 } from "../talos/compatibility.ts";
-import { isTalosUpgrading, TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../talos/talos_version.ts";
+import {
+  isTalosUpgrading,
+  OfferedTalosVersion,
+  TalosUpgradeStatus,
+} from "../talos/talos_version.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** Read access to the resources that the checks need. */

@@ -7,13 +7,12 @@ import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
 import { isOlderRelease, parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { howToOffer } from "../kubernetes/kubernetes_release.ts";
-import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
+import { KubernetesRollout } from "../kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { talosOf, whyNoKubernetesOn } from "../talos/compatibility.ts";
-import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../talos/talos_version.ts";
-import { ClusterConfigVersion } from "./cluster_config_version.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../talos/talos_version.ts";
+import { ClusterConfigVersion } from "./cluster_identity.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
 import { whyNoKubernetesChange, whyNoTalosChange } from "./version_change.ts";
 

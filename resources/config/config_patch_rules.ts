@@ -18,7 +18,7 @@ import {
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_SET,
 } from "../labels.ts";
-import { ConfigPatchRequest } from "../provider/config_patch_request.ts";
+import { ConfigPatchRequest } from "../provider/machine_request.ts";
 import { defineRules, onWrite, requireLabel, type Rule, type RuleContext } from "../rules.ts";
 import { ConfigPatch } from "./config_patch.ts";
 import { checkSecrets } from "./secret_rules.ts";

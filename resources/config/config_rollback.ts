@@ -13,7 +13,7 @@ import {
 } from "../../proto/gen/batuta/incident_pb.ts";
 import { ANNOTATION_SECRETS } from "../labels.ts";
 import { SECRET_IN_CLUSTER } from "../permissions.ts";
-import type { ClusterMachineConfigPatch } from "./cluster_machine_config_patch.ts";
+import type { ClusterMachineConfigPatch } from "./machine_config.ts";
 
 type Patches = Resource<typeof ClusterMachineConfigPatch>;
 

@@ -16,7 +16,7 @@ import {
 import { checkSecrets } from "../config/secret_rules.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, requireLabel, type Rule } from "../rules.ts";
-import { KubernetesManifestGroup } from "./kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "./manifests.ts";
 
 type GroupRule = Rule<typeof KubernetesManifestGroupSpecSchema>;
 

@@ -15,9 +15,12 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_FOR_MACHINES, ANNOTATION_MAX_USES } from "../labels.ts";
 import { defineRules, onRemoval, onWrite, type Rule, type RuleContext } from "../rules.ts";
-import { DEFAULT_JOIN_TOKEN_ID, DefaultJoinToken } from "./default_join_token.ts";
-import { JoinToken } from "./join_token.ts";
-import { JoinTokenStatus } from "./join_token_status.ts";
+import {
+  DEFAULT_JOIN_TOKEN_ID,
+  DefaultJoinToken,
+  JoinToken,
+  JoinTokenStatus,
+} from "./join_token.ts";
 import { expiryMs, limitsOf } from "./join_token_terms.ts";
 
 type TokenRule = Rule<typeof JoinTokenSpecSchema>;

@@ -10,7 +10,7 @@
 import type { Metadata } from "../../cosi/resource.ts";
 import type { MachineReadmissionSpec } from "../../proto/gen/batuta/join_pb.ts";
 import { defineRules, onWrite } from "../rules.ts";
-import { MachineReadmission } from "./machine_readmission.ts";
+import { MachineReadmission } from "./admission.ts";
 
 /** Default duration of a readmission. @limit Machines */
 export const READMISSION_MS = 3_600_000;

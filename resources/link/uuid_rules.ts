@@ -8,8 +8,7 @@
  */
 
 import { defineRules, requireMachineId } from "../rules.ts";
-import { MachineRevocation } from "./machine_revocation.ts";
-import { SharedUUID } from "./shared_uuid.ts";
+import { MachineRevocation, SharedUUID } from "./admission.ts";
 
 /** Rules of a MachineRevocation. */
 export const machineRevocationRules = defineRules({

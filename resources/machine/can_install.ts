@@ -5,7 +5,7 @@
 import type { Resource } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
 import { LABEL_STATIC_MACHINE } from "../labels.ts";
-import type { MachineStatus } from "./machine_status.ts";
+import type { MachineStatus } from "./machine.ts";
 
 /** The major and minor number of a version, such as `1.13`. */
 export function releaseOf(version: string): string {

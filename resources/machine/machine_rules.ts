@@ -9,9 +9,8 @@ import type {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineSet } from "../cluster/machine_set.ts";
 import { defineRules, onRemoval, onWrite, requireMachineId, type Rule } from "../rules.ts";
-import { MachineClass } from "./machine_class.ts";
-import { MachineInstallDiskConfig } from "./machine_install_disk_config.ts";
-import { MachineLabel } from "./machine_label.ts";
+import { MachineClass, MachineLabel } from "./machine.ts";
+import { MachineInstallDiskConfig } from "./installation.ts";
 import { checkProvisioningClass } from "../provider/machine_request_rules.ts";
 
 const checkSelectors: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse) => {

@@ -17,7 +17,7 @@ import {
   ClusterMachineStatusSpec_Stage as Stage,
   MachineStatusSpec_PowerState as Power,
 } from "../../proto/gen/omni/specs_pb.ts";
-import type { ClusterMachineStatus } from "../cluster/cluster_machine_status.ts";
+import type { ClusterMachineStatus } from "../cluster/cluster_machine.ts";
 import {
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
@@ -28,7 +28,7 @@ import {
 import { storedReason } from "../reasons/catalogue.ts";
 import { ConfigReason } from "../reasons/config.ts";
 import { MachineReason } from "../reasons/machine.ts";
-import type { MachineStatus } from "./machine_status.ts";
+import type { MachineStatus } from "./machine.ts";
 import type { MachineUpgrade } from "./machine_upgrade.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The MachineUpgrade resource, which tracks the steps of one machine's Talos upgrade. @module */
+/** The Talos upgrade of one machine. @module */
 
 import { defineResource } from "../../cosi/resource.ts";
 import {
@@ -9,6 +9,7 @@ import {
   MachineUpgradeSpecSchema,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { OF_MACHINE } from "../permissions.ts";
+import { MachineUpgradeStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
 /** The current step of a machine's Talos upgrade; the ID is the machine's UUID. */
 export const MachineUpgrade = defineResource({
@@ -41,3 +42,22 @@ export function isPending(
   if (standing === UpgradeState.NEW || standing === UpgradeState.LOCKED) return false;
   return standing !== UpgradeState.CURRENT || target?.version !== version;
 }
+
+/** The progress of a machine's Talos upgrade; the ID is the machine's UUID. */
+export const MachineUpgradeStatus = defineResource({
+  type: "MachineUpgradeStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: MachineUpgradeStatusSpecSchema,
+  writer: "controller",
+  permissions: OF_MACHINE,
+  access: "readOnly",
+  display: {
+    printColumns: [
+      { name: "Schematic ID", jsonPath: "{.schematicid}" },
+      { name: "Talos Version", jsonPath: "{.talosversion}" },
+      { name: "Phase", jsonPath: "{.phase}" },
+      { name: "Status", jsonPath: "{.status}" },
+      { name: "Error", jsonPath: "{.error}" },
+    ],
+  },
+});

@@ -14,7 +14,7 @@ import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { MachineSetNode } from "../cluster/machine_set_node.ts";
+import { MachineSetNode } from "../cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { ClusterMaintenance } from "./cluster_maintenance.ts";

@@ -8,8 +8,7 @@ import type { Change, ResourceType } from "../../cosi/resource.ts";
 import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { defineRules, onWrite, type RuleContext } from "../rules.ts";
-import { NotificationSilence } from "./notification_silence.ts";
-import { NotificationTarget } from "./notification_target.ts";
+import { NotificationSilence, NotificationTarget } from "./notifications.ts";
 import { check, quoted, settingsOf, silenceOf, targetOf, urlOf } from "./settings.ts";
 
 /** Notification targets. @limit Server */

@@ -25,7 +25,7 @@ import {
   TARGET_TYPES,
   urgencyOf,
 } from "./events.ts";
-import type { NotificationSilence } from "./notification_silence.ts";
+import type { NotificationSilence } from "./notifications.ts";
 
 /** A receiver of notifications. */
 export interface Target {

@@ -12,7 +12,7 @@ import {
   MachineSetSpec_MachineAllocation_Type,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
-import { MAX_REQUESTS } from "./machine_request_set.ts";
+import { MAX_REQUESTS } from "./machine_request.ts";
 
 /** The prefix of the annotations `min`, `max`, `capacity` and `labels`. */
 export const AUTOSCALER_PREFIX = "batuta.altlinux.org/autoscaler-";

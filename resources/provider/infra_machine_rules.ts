@@ -23,10 +23,8 @@ import {
   type Rule,
   type RuleContext,
 } from "../rules.ts";
-import { InfraMachine } from "./infra_machine.ts";
-import { InfraMachineBMCConfig } from "./infra_machine_bmc_config.ts";
-import { InfraMachineConfig } from "./infra_machine_config.ts";
-import { InfraMachineStatus } from "./infra_machine_status.ts";
+import { InfraMachine, InfraMachineConfig, InfraMachineStatus } from "./infra_machine.ts";
+import { InfraMachineBMCConfig } from "./bmc_config.ts";
 import { checkProviderArguments } from "./machine_request_rules.ts";
 
 function checkIsStatic(

@@ -11,13 +11,12 @@ import { listedNames } from "../../base/words.ts";
 import type { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { isProviderId } from "../auth/names.ts";
 import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../link/provider_join_config.ts";
-import { MachineClass } from "../machine/machine_class.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../link/join_config.ts";
+import { MachineClass } from "../machine/machine.ts";
 import { defineRules, onRemoval, onWrite, type Rule } from "../rules.ts";
 import { InfraMachine } from "./infra_machine.ts";
 import { InfraProvider } from "./infra_provider.ts";
-import { MachineRequest } from "./machine_request.ts";
-import { MachineRequestSet } from "./machine_request_set.ts";
+import { MachineRequest, MachineRequestSet } from "./machine_request.ts";
 
 type ProviderRule = Rule<typeof InfraProviderSpecSchema>;
 

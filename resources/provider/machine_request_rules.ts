@@ -25,8 +25,8 @@ import {
   LABEL_REQUEST_IN_USE,
   LABEL_STATIC_PROVIDER,
 } from "../labels.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../link/provider_join_config.ts";
-import { MachineClass } from "../machine/machine_class.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../link/join_config.ts";
+import { MachineClass } from "../machine/machine.ts";
 import {
   defineRules,
   fixedLabels,
@@ -37,12 +37,14 @@ import {
   type Rule,
   type RuleContext,
 } from "../rules.ts";
-import { InfraMachineRegistration } from "./infra_machine_registration.ts";
-import { InfraProvider } from "./infra_provider.ts";
-import { InfraProviderStatus } from "./infra_provider_status.ts";
-import { MachineRequest } from "./machine_request.ts";
-import { MachineRequestSet, MAX_REQUESTS } from "./machine_request_set.ts";
-import { MachineRequestStatus } from "./machine_request_status.ts";
+import { InfraMachineRegistration } from "./infra_machine.ts";
+import { InfraProvider, InfraProviderStatus } from "./infra_provider.ts";
+import {
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+  MAX_REQUESTS,
+} from "./machine_request.ts";
 
 type ProviderSettings = Pick<MachineRequestSetSpec, "providerId" | "providerData">;
 type SetRule = Rule<typeof MachineRequestSetSpecSchema>;

@@ -4,11 +4,10 @@
 
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import { ClusterMachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
-import type { MachineSet } from "../cluster/machine_set.ts";
-import type { MachineSetNode } from "../cluster/machine_set_node.ts";
+import type { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
 import { sizeOf } from "../cluster/set_allocation.ts";
 import { ANNOTATION_LEAVE_FIRST, LABEL_MACHINE_SET } from "../labels.ts";
-import type { ClusterMachineRequestStatus } from "./cluster_machine_request_status.ts";
+import type { ClusterMachineRequestStatus } from "./machine_request.ts";
 
 /** A machine of a set, or a machine request that is still being provisioned. */
 export interface Instance {

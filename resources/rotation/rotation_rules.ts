@@ -5,12 +5,10 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { SecretRotationSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { ClusterConfigVersion } from "../cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../cluster/cluster_identity.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
-import { ClusterSecretsRotationStatus } from "./cluster_secrets_rotation_status.ts";
-import { RotateKubernetesCA } from "./rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "./rotate_talos_ca.ts";
+import { ClusterSecretsRotationStatus, RotateKubernetesCA, RotateTalosCA } from "./rotation.ts";
 
 const checkCluster: Rule<DescMessage> = ({ metadata: { id } }, refuse, context) => {
   const cluster = context.find(Cluster, id)?.metadata;

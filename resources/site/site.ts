@@ -12,7 +12,7 @@ import {
 import { writable } from "../access.ts";
 import { isImporting } from "../cluster/adoption.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import type { ClusterConfigVersion } from "../cluster/cluster_config_version.ts";
+import type { ClusterConfigVersion } from "../cluster/cluster_identity.ts";
 import { readBy } from "../field_policy.ts";
 import { ANNOTATION_SITE_REVISION } from "../labels.ts";
 import { OF_CLUSTER, OF_SERVER } from "../permissions.ts";

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** A machine's extra kernel arguments, and their status. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
-import { KernelArgsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { KernelArgsSpecSchema, KernelArgsStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
-import { OF_MACHINE } from "../permissions.ts";
+import { FOR_OPERATORS, OF_MACHINE } from "../permissions.ts";
 
 /** The desired extra kernel arguments of a machine; the ID is the machine's UUID. */
 export const KernelArgs = defineResource({
@@ -19,5 +21,23 @@ export const KernelArgs = defineResource({
   }),
   display: {
     printColumns: [{ name: "Args", jsonPath: "{.args}" }],
+  },
+});
+
+/** The current and desired kernel arguments of a machine; the ID is the machine's UUID. */
+export const KernelArgsStatus = defineResource({
+  type: "KernelArgsStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: KernelArgsStatusSpecSchema,
+  writer: "controller",
+  permissions: FOR_OPERATORS,
+  access: "readOnly",
+  display: {
+    printColumns: [
+      { name: "Args", jsonPath: "{.args}" },
+      { name: "Current Args", jsonPath: "{.currentargs}" },
+      { name: "Unmet Conditions", jsonPath: "{.unmetconditions}" },
+      { name: "Current Cmdline", jsonPath: "{.currentcmdline}" },
+    ],
   },
 });

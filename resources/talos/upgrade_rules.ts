@@ -6,7 +6,7 @@ import type { Metadata, Refuse } from "../../cosi/resource.ts";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { printDuration } from "../../lang/duration.ts";
 import { SETTINGS, settingsOf } from "../cluster/settings.ts";
-import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import {
   annotationField,
@@ -16,7 +16,7 @@ import {
   requireMachineId,
   type RuleContext,
 } from "../rules.ts";
-import { ExtensionsConfiguration } from "./extensions_configuration.ts";
+import { ExtensionsConfiguration } from "./extensions.ts";
 import { KernelArgs } from "./kernel_args.ts";
 
 /** System extensions in a list. @limit Machines */

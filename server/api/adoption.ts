@@ -17,7 +17,7 @@ import { parallelismOf } from "../../controllers/rollout/parallelism.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";

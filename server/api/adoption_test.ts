@@ -6,9 +6,9 @@ import { refOf } from "../../cosi/resource.ts";
 import { createResource, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterImportStatus } from "../../resources/cluster/cluster_import_status.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
+import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import {
   ANNOTATION_ACCEPT_IMPORT_CHANGES,

@@ -7,8 +7,10 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import { originOf } from "../../resources/config/credentials.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../resources/notifications/notifications.ts";
 import { settingsOf, urlOf } from "../../resources/notifications/settings.ts";
 
 /** Returns the settings by their key in `event_data`. Throws if the spec is invalid. */

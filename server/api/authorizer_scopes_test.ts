@@ -21,11 +21,13 @@ import {
   LABEL_MACHINE_REQUEST,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import { TalosInfo } from "../../resources/talos_cache/cluster.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { Site, SITE_ID, SiteRevision } from "../../resources/site/site.ts";
 import { createClient } from "../../rpc/client.ts";
 import { grant, startAuthTestServer } from "./testing_auth_server.ts";

@@ -12,10 +12,10 @@ import { draftOf, listResources, newMetadata, putResource } from "../../cosi/typ
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { createClient } from "../../rpc/client.ts";

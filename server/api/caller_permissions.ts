@@ -13,9 +13,12 @@ import { createState } from "../../cosi/state/core.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { type Content, draftOf, newMetadata, type StateView } from "../../cosi/typed.ts";
-import { ClusterPermission } from "../../resources/auth/cluster_permission.ts";
-import { CURRENT_USER_ID, CurrentUser } from "../../resources/auth/current_user.ts";
-import { Permission } from "../../resources/auth/permission.ts";
+import {
+  ClusterPermission,
+  CURRENT_USER_ID,
+  CurrentUser,
+  Permission,
+} from "../../resources/auth/current_user.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";

@@ -10,7 +10,7 @@ import type { StateView } from "../../cosi/typed.ts";
 import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
+import { NotificationSilence } from "../../resources/notifications/notifications.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { auditedSettingsOf } from "./audited_settings.ts";
 import type { Authorizer } from "./authorizer.ts";

@@ -4,8 +4,7 @@
 // field that the error names.
 
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_REPLACE } from "../../resources/labels.ts";
 import {
   type Case,

@@ -12,8 +12,7 @@ import type { State } from "../../cosi/state/state.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../proto/gen/cosi/meta_pb.ts";
 import { type NamespaceDeclaration, TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
-import { Namespace } from "../../resources/system/namespace.ts";
-import { ResourceDefinition } from "../../resources/system/resource_definition.ts";
+import { Namespace, ResourceDefinition } from "../../resources/system/meta.ts";
 
 /** The owner of all definitions. Clients recognize definitions by this value. */
 const OWNER = "meta";

@@ -5,7 +5,7 @@ import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
-import { ResourceDefinition } from "../../resources/system/resource_definition.ts";
+import { ResourceDefinition } from "../../resources/system/meta.ts";
 import { publishDefinitions } from "./definitions.ts";
 
 Deno.test("publishDefinitions() gives cached types no alias that another type has", async () => {

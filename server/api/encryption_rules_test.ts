@@ -3,13 +3,13 @@
 import { match, strictEqual } from "node:assert/strict";
 import type { Resource } from "../../cosi/resource.ts";
 import { fakeResource } from "../../cosi/testing.ts";
-import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms_status.ts";
+import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
 import { ANNOTATION_IMPORT_IN_PROGRESS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { RuleContext } from "../../resources/rules.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { checkDiskEncryption } from "../../resources/cluster/encryption_rules.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 
 const KMS = fakeResource(KMSStatus, KMS_STATUS_ID, {});
 const IMPORTING = { [ANNOTATION_IMPORT_IN_PROGRESS]: "" };

@@ -12,7 +12,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
-import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
+import { TalosExtensions } from "../../resources/media/media.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { ImageFactory } from "./schematics.ts";
 

@@ -13,19 +13,18 @@ import { isRead } from "../../access/permissions/resource_permissions.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus } from "../../resources/cluster/control_plane.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { ClusterSite } from "../../resources/site/site.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 
 /** The types whose changes affect a cluster's status. */
 const CAUSES = new Set<string>(

@@ -3,7 +3,7 @@
 import { ok, strictEqual } from "node:assert/strict";
 import type { AccessVerb } from "../../cosi/remote/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { withFreshStatuses } from "./fresh_statuses.ts";
 import { ANYBODY } from "./testing.ts";

@@ -5,12 +5,11 @@
 
 import { zstdCompressSync } from "node:zlib";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import { NodeForceDestroyRequest } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { GRPCTunnelConfig } from "../../resources/link/grpc_tunnel_config.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { GRPCTunnelConfig } from "../../resources/link/join_config.ts";
+import { MachineClass, MachineLabel } from "../../resources/machine/machine.ts";
+import { MachineInstallDiskConfig } from "../../resources/machine/installation.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { type Case, CLUSTER, MACHINE, of, SET, testRules } from "./testing_rules.ts";
 

@@ -3,8 +3,7 @@
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { MachineClass, MachineLabel } from "../../resources/machine/machine.ts";
 import { CLUSTER, LEGACY_NAME, MACHINE, of, testRules, VERSIONS, WORKER } from "./testing_rules.ts";
 
 const refused = ["metadata.id"];

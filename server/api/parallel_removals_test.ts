@@ -10,7 +10,7 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { Link } from "../../resources/link/link.ts";
 import { createAuthorizer } from "./authorizer.ts";

@@ -13,7 +13,7 @@ import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
-import { Controller } from "../../resources/system/controller.ts";
+import { Controller } from "../../resources/system/meta.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { createChangeRecords } from "./change_records.ts";
 import { checkImportedSecrets, withImportDefaults } from "./adoption.ts";

@@ -4,7 +4,7 @@ import { deepStrictEqual, rejects } from "node:assert/strict";
 import { StateWriter } from "../../cosi/engine/state_writer.ts";
 import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { Controller } from "../../resources/system/controller.ts";
+import { Controller } from "../../resources/system/meta.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";
 import { VERSIONS } from "./testing_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

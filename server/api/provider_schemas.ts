@@ -9,10 +9,9 @@
 
 import { codeOf } from "../../base/errors.ts";
 import type { StateView } from "../../cosi/typed.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
+import { MachineRequest, MachineRequestSet } from "../../resources/provider/machine_request.ts";
 
 const TYPES = new Set<string>([MachineClass.type, MachineRequest.type, MachineRequestSet.type]);
 

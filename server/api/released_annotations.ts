@@ -4,7 +4,7 @@
 
 import { instantMs } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ANNOTATION_LAST_CHANGE } from "../../resources/labels.ts";
 
 /** `ctl explain` of 0.2.0 finds the patch behind a failed health gate in the last change's diff. */

@@ -5,15 +5,16 @@ import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_REQUEST } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { Controller } from "../../resources/system/controller.ts";
+import { Controller } from "../../resources/system/meta.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";
 import { MACHINE, VERSIONS, WORKER, WORKER_NODE as labels } from "./testing_rules.ts";
 

@@ -17,10 +17,9 @@ import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { notFound } from "../../cosi/state/rules.ts";
 import { putResource } from "../../cosi/typed.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
+import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/admission.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 
 /** Types that clients may remove although they cannot write them. */

@@ -6,13 +6,11 @@ import { refOf } from "../../cosi/resource.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
-import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
+import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/admission.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import { createRemovals } from "./removals.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";
 

@@ -2,8 +2,8 @@
 
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { CLUSTER, MACHINE, of, testRules, VERSIONS } from "./testing_rules.ts";
 

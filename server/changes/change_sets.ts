@@ -41,7 +41,7 @@ import { planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
 import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
-import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
+import { TalosExtensions } from "../../resources/media/media.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {

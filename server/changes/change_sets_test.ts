@@ -17,14 +17,13 @@ import type { ApplyChangesReply } from "../../proto/gen/batuta/change_set_pb.ts"
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../resources/provider/autoscaling.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";

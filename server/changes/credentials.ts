@@ -19,7 +19,7 @@ import {
 } from "../../resources/config/config_secret.ts";
 import { credentialId, originOf, plainCa } from "../../resources/config/credentials.ts";
 import { credentialIdsOf, GitSource } from "../../resources/git_sources/git_source.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import { NotificationTarget } from "../../resources/notifications/notifications.ts";
 import { secretIdsOf } from "../../resources/notifications/settings.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import { secretPrefixOf } from "./inline_git_source.ts";

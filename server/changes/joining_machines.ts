@@ -17,21 +17,22 @@ import { refOf, type Resource, type ResourceType } from "../../cosi/resource.ts"
 import { type Content, listResources, peekResource } from "../../cosi/typed.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
+import {
+  ClusterMachineConfigPatch,
+  MachineConfigGenOption,
+} from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import {
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { MachineInstallDiskStatus } from "../../resources/machine/installation.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";

@@ -5,7 +5,7 @@
 import { peekResource } from "../../cosi/typed.ts";
 import { referredSecrets } from "../../lang/secret_references.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_SECRETS } from "../../resources/labels.ts";
 import { changesToTypes, type Effect, type PreviewContext } from "../view/preview/context.ts";
 

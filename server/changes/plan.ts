@@ -10,7 +10,7 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";

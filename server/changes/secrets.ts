@@ -28,7 +28,7 @@ import {
   valuesOf,
 } from "../../resources/config/config_secret.ts";
 import { originOf } from "../../resources/config/credentials.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";

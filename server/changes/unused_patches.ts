@@ -5,8 +5,7 @@
 import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,

@@ -29,11 +29,11 @@ import {
   LABEL_MACHINE_REQUEST,
   LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { MachineReadmission } from "../../resources/link/admission.ts";
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import type { LinkMonitor } from "./link_monitor.ts";
 import { isMember, readRegisteredMachine } from "./registered_machine.ts";

@@ -5,11 +5,10 @@ import { silentLogger } from "../../base/log.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
+import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 import { collectGarbage, isUnusedLink, type LinkUse } from "./garbage_collection.ts";
 import { createJoinRefusals } from "./refusals.ts";
@@ -17,9 +16,7 @@ import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_FORGOTTEN_AT,
 } from "../../resources/labels.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

@@ -17,9 +17,7 @@ import { decoded, peekResource } from "../../cosi/typed.ts";
 import { type RandomBytes, SERVER_ADDRESS } from "../../link/addresses.ts";
 import type { JoinPort, JoinReply, JoinRequest } from "../../link/provision/provision.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
-import { Link } from "../../resources/link/link.ts";
-import { LinkStatus } from "../../resources/link/link_status.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { Link, LinkStatus, NodeUniqueToken } from "../../resources/link/link.ts";
 import { type Address, addressFor } from "./address.ts";
 import {
   type Admission,

@@ -18,13 +18,10 @@ import {
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { Link } from "../../resources/link/link.ts";
-import { LinkStatus } from "../../resources/link/link_status.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { Link, LinkStatus, NodeUniqueToken } from "../../resources/link/link.ts";
+import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosSystemDisk } from "../../resources/talos_cache/hardware.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import type { Address } from "./address.ts";
 import { createJoinPort } from "./join.ts";
 import type { InspectionResult } from "./quarantine.ts";

@@ -13,9 +13,8 @@
 import type { Resource } from "../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { ANNOTATION_FORGOTTEN_AT, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { expiryMs, limitsOf } from "../../resources/link/join_token_terms.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { hasRevokedKey, type Link } from "../../resources/link/link.ts";
 
 /**

@@ -17,8 +17,8 @@ import {
   LABEL_VIRTUAL_ENDPOINT,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { MachineReadmission } from "../../resources/link/admission.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { Address } from "./address.ts";
 import type { Admission, TokenVerdict } from "./admission.ts";
 import { boundLabels } from "./provided.ts";

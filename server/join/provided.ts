@@ -10,7 +10,7 @@
 import { type Metadata, refOf } from "../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE,
@@ -19,12 +19,17 @@ import {
   LABEL_STATIC_MACHINE,
   LABEL_STATIC_PROVIDER,
 } from "../../resources/labels.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { digestOfToken, InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { NodeUniqueToken } from "../../resources/link/link.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequest,
+} from "../../resources/provider/machine_request.ts";
+import {
+  digestOfToken,
+  InfraMachine,
+  InfraMachineStatus,
+} from "../../resources/provider/infra_machine.ts";
+import { InfraProviderStatus } from "../../resources/provider/infra_provider.ts";
 
 /**
  * Returns a Link's labels with its machine request and request set added, or the static provider

@@ -17,10 +17,12 @@ import {
   LABEL_MACHINE_REQUEST,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequest,
+} from "../../resources/provider/machine_request.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
+import { InfraProviderStatus } from "../../resources/provider/infra_provider.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import { isMember } from "./registered_machine.ts";
 import { boundLabels } from "./provided.ts";

@@ -13,8 +13,7 @@ import { type Clock, earliestMs } from "../../base/clock.ts";
 import type { Reason } from "../../base/reason.ts";
 import { instantMs } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
+import { JoinRefusal, StrangerRefusal } from "../../resources/link/admission.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 
 /** Records refusals. */

@@ -4,7 +4,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { createState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
+import { StrangerRefusal } from "../../resources/link/admission.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 import { createJoinRefusals } from "./refusals.ts";
 

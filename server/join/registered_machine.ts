@@ -15,9 +15,9 @@ import { credentialsOf } from "../../controllers/talos/target.ts";
 import { parsePeerIp } from "../../lang/ip.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterDiskKey } from "../../resources/encryption/cluster_disk_key.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
+import { ClusterDiskKey } from "../../resources/encryption/kms.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_NODE_TOKEN_RESET,
@@ -26,19 +26,17 @@ import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
 } from "../../resources/labels.ts";
-import type { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { type Link, NodeUniqueToken } from "../../resources/link/link.ts";
+import { MachineReadmission, SharedUUID } from "../../resources/link/admission.ts";
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { SharedUUID } from "../../resources/link/shared_uuid.ts";
-import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
+import { MachineInstallation } from "../../resources/machine/installation.ts";
 import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosSystemDisk } from "../../resources/talos_cache/hardware.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import type { TalosCredentials } from "../../talos/target.ts";
 import type { HardwareMatch, RegisteredMachine } from "./admission.ts";
 import type { InspectionResult } from "./quarantine.ts";

@@ -16,8 +16,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import { ANNOTATION_NODE_TOKEN_RESET, ANNOTATION_REVOKED_KEY } from "../../resources/labels.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
+import { MachineReadmission, MachineRevocation } from "../../resources/link/admission.ts";
 
 /** Whether an operator has revoked this UUID. */
 export function isRevoked(state: StateCore, machineId: string): boolean {

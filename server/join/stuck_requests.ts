@@ -24,9 +24,11 @@ import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
 } from "../../resources/labels.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { dropFinalizers, forceDelete, kindsOfProvider } from "../seed/providers.ts";
 
 /** A running provider removes its finalizer within this time. */

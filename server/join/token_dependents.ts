@@ -10,9 +10,8 @@
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { NodeUniqueTokenStatusSpec_State } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
-import { Link } from "../../resources/link/link.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token.ts";
+import { Link, NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 
 /** The types whose changes concern the machine with their ID. */
 export const DEPENDENCE_TYPES = [Link, JoinTokenUsage, NodeUniqueTokenStatus] as const;

@@ -30,11 +30,13 @@ import {
   LABEL_JOIN_TOKEN,
   LABEL_WAS_DEFAULT,
 } from "../../resources/labels.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { IssuedJoinToken } from "../../resources/link/issued_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
-import { JoinTokenUse } from "../../resources/link/join_token_use.ts";
+import {
+  DefaultJoinToken,
+  IssuedJoinToken,
+  JoinToken,
+  JoinTokenStatus,
+  JoinTokenUse,
+} from "../../resources/link/join_token.ts";
 import { expiryMs, limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import { createTokenDependents, DEPENDENCE_TYPES, type TokenMachines } from "./token_dependents.ts";
 import { defaultToken } from "./tokens.ts";

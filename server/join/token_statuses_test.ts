@@ -9,8 +9,7 @@ import { startRuntime } from "../../cosi/engine/runtime.ts";
 import { createState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { putResource } from "../../cosi/typed.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import { tokenStatusReconciler } from "./token_statuses.ts";
 

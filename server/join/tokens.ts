@@ -9,11 +9,11 @@ import { LABEL_WAS_DEFAULT } from "../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../resources/link/default_join_token.ts";
-import { IssuedJoinToken } from "../../resources/link/issued_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+  IssuedJoinToken,
+  JoinToken,
+} from "../../resources/link/join_token.ts";
 import { limitsOf, whyTokenIsInvalid } from "../../resources/link/join_token_terms.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import {
   INFRA_PROVIDER_KEY,
   isJoinTokenValid,

@@ -5,9 +5,8 @@ import { Secret } from "../../base/redact.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { putResource } from "../../cosi/typed.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import {
   encodeJoinToken,
   INFRA_PROVIDER_KEY,

@@ -18,7 +18,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { trustdService, type TrustPort } from "../../link/provision/trustd.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
 import { createRpcServer, type RpcServer } from "../../rpc/server.ts";

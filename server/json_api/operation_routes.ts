@@ -19,7 +19,7 @@ import {
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import { EtcdManualBackup } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { decodeMessage } from "../../rpc/grpc/service.ts";
 import {

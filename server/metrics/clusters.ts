@@ -12,15 +12,15 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { StagedUpgradeSpec_Phase as StagedPhase } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { CLUSTER_STATES, clusterStateOf } from "../../resources/cluster/cluster_state.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../resources/kubernetes/manifest_step.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { type AddSeries, oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
 
 function readCluster(state: StateView, cluster: Resource<typeof Cluster>, nowMs: number) {

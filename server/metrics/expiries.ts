@@ -8,13 +8,13 @@ import type { Expiry } from "../../controllers/notifications/detect/server.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import { decoded, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { kindOf, nameOf } from "../../resources/auth/names.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+  JoinToken,
+} from "../../resources/link/join_token.ts";
 import { expiryMs } from "../../resources/link/join_token_terms.ts";
 import { caCertificatesOf } from "../../talos/config/secrets/bundle.ts";
 

@@ -13,22 +13,21 @@ import {
   EtcdBackupStatusSpec_Status as BackupStatus,
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
+import { EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { EtcdRoster } from "../../resources/cluster/control_plane.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+  JoinToken,
+} from "../../resources/link/join_token.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { shareFleet } from "../view/fleet/table.ts";
 import { clusterMetrics } from "./clusters.ts";
 import { etcdMetrics } from "./etcd.ts";

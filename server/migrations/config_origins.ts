@@ -10,7 +10,7 @@ import { readInputs } from "../../cosi/inputs.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import { ConfigOriginSchema } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { readerOf } from "../view/preview/context.ts";
 import { type Migration, rewrite } from "./migration.ts";
 

@@ -4,11 +4,13 @@ import { strictEqual } from "node:assert/strict";
 import { generateMember, textOf } from "../../controllers/config/generate/testing_member.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { configOrigins } from "./config_origins.ts";
 import { migrateWithKills } from "./testing.ts";

@@ -16,11 +16,13 @@ import {
   NotificationSilenceSpecSchema,
   NotificationTargetSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { NotificationAlert } from "../../resources/notifications/notification_alert.ts";
-import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import {
+  NotificationAlert,
+  NotificationMessage,
+  NotificationSilence,
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../resources/notifications/notifications.ts";
 import { putCredential } from "../changes/credentials.ts";
 import { type Migration, rewrite } from "./migration.ts";
 

@@ -10,10 +10,12 @@ import {
 } from "../../proto/gen/batuta/notification_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { credentialId } from "../../resources/config/credentials.ts";
-import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import {
+  NotificationMessage,
+  NotificationSilence,
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../resources/notifications/notifications.ts";
 import { silenceOf, targetOf } from "../../resources/notifications/settings.ts";
 import { notifications } from "./notifications.ts";
 import { migrateWithKills } from "./testing.ts";

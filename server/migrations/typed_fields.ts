@@ -19,23 +19,21 @@ import {
   SlotRequest,
   TrialStep,
 } from "../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
-import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterBootstrapStatus, ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/manifests.ts";
+import { NodeUniqueToken, NodeUniqueTokenStatus } from "../../resources/link/link.ts";
+import { SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { SecretRotation } from "../../resources/rotation/rotation.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { type Migration, rewrite } from "./migration.ts";
 
 const PREFIX = "batuta.altlinux.org/";

@@ -6,9 +6,9 @@ import { deepStrictEqual, rejects } from "node:assert/strict";
 import { toJson } from "@bufbuild/protobuf";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { createResource, peekResource } from "../../cosi/typed.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { SecretRotation } from "../../resources/rotation/rotation.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { migrateWithKills } from "./testing.ts";
 import { typedFields } from "./typed_fields.ts";
 

@@ -6,7 +6,7 @@ import { sh } from "../../base/shell.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { Difference } from "./newer_versions.ts";

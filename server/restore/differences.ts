@@ -15,8 +15,8 @@ import { sh } from "../../base/shell.ts";
 import { documentsOf, redactedText } from "../../controllers/config/apply/config_text.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { caCertificatesOf } from "../../talos/config/documents.ts";
 import {

@@ -16,10 +16,7 @@ import { versionOfImage } from "../../lang/version.ts";
 import { KubernetesRolloutSpec_ComponentSchema as ComponentSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import {
-  desiredVersion,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";

@@ -16,9 +16,9 @@ import { readMachineSettings } from "../../controllers/upgrade/machine_settings.
 import { isSameSchematic } from "../../controllers/upgrade/system_image.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, replaceResource } from "../../cosi/typed.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import type { Difference } from "./newer_versions.ts";
 import type { ReadBack } from "./read_back.ts";
 

@@ -10,13 +10,13 @@
 import { CodedError } from "../../base/errors.ts";
 import { targetOf } from "../../controllers/talos/target.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { EtcdMember } from "../../talos/etcd_member.ts";
 

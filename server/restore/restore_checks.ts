@@ -47,7 +47,7 @@ import { findOtherCordons } from "./cordons.ts";
 import type { Difference } from "./newer_versions.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";
 
 /** The dependencies of the restore checks. */

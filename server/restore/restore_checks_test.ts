@@ -10,24 +10,20 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { type Content, peekResource, putResource } from "../../cosi/typed.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  desiredVersion,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findRestoreHold } from "../../resources/maintenance/hold.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import { beginRestoreChecks, restoreCheckReconciler } from "./restore_checks.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 
 function configOf(kubernetes: string, ca = "old"): string {
   return `version: v1alpha1

@@ -21,15 +21,13 @@ import {
   removeResource,
   replaceResource,
 } from "../../cosi/typed.ts";
-import { Identity } from "../../resources/auth/identity.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { Identity, PublicKey, User } from "../../resources/auth/accounts.ts";
 import { hasLostRule, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
-import { User } from "../../resources/auth/user.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
-import { Config as ServerIdentity } from "../../resources/link/config.ts";
+import { MachineRevocation } from "../../resources/link/admission.ts";
+import { Config as ServerIdentity } from "../../resources/link/join_config.ts";
 
 /** A revocation that the restored state lacks. */
 export type Revocation =

@@ -15,13 +15,11 @@ import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
 import { poll } from "../../cosi/testing_until.ts";
 import { listResources, putResource, removeResource } from "../../cosi/typed.ts";
-import { Identity } from "../../resources/auth/identity.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { Identity, PublicKey, User } from "../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
-import { User } from "../../resources/auth/user.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
-import { Config as ServerIdentity } from "../../resources/link/config.ts";
+import { MachineRevocation } from "../../resources/link/admission.ts";
+import { Config as ServerIdentity } from "../../resources/link/join_config.ts";
 import { applyRevocations, findAccessChanges, type StateReader } from "./revocations.ts";
 
 const keys = { current: new Uint8Array(32).fill(7) };

@@ -6,14 +6,14 @@ import { CodedError } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, putResource, type StateView } from "../../cosi/typed.ts";
 import type { Distribution } from "../../lang/distribution.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { formatSources, sourcesOf } from "../../resources/cluster/image_sources.ts";
 import {
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_UNPINNED_IMAGE_SOURCES,
 } from "../../resources/labels.ts";
 import { factorySecretId, SiteSecret } from "../../resources/site/site.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import type { Config } from "../config/parse_config.ts";
 
 function format(images: Distribution, distribution: string, credentialsRevision: number): string {

@@ -5,7 +5,7 @@ import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { listResources, putResource } from "../../cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import {
   type ClusterSources,
   decideSources,
@@ -13,7 +13,7 @@ import {
   sourcesOf,
 } from "../../resources/cluster/image_sources.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../resources/labels.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { imageSourceAnnotations } from "./image_sources.ts";
 import { seedState } from "./seed.ts";

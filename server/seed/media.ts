@@ -8,10 +8,12 @@ import {
   PlatformConfigSpec_Arch as Arch,
   PlatformConfigSpec_BootMethod as Boot,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { CloudPlatformConfig } from "../../resources/media/cloud_platform_config.ts";
-import { InstallationMedia } from "../../resources/media/installation_media.ts";
-import { MetalPlatformConfig } from "../../resources/media/metal_platform_config.ts";
-import { SBCConfig } from "../../resources/media/sbc_config.ts";
+import {
+  CloudPlatformConfig,
+  InstallationMedia,
+  MetalPlatformConfig,
+  SBCConfig,
+} from "../../resources/media/media.ts";
 
 /** A platform of Talos; all run on amd64. */
 interface Platform {

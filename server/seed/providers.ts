@@ -17,14 +17,18 @@ import {
   ProviderJoinConfig,
   type ProviderOrigin,
   providerOriginOf,
-} from "../../resources/link/provider_join_config.ts";
+} from "../../resources/link/join_config.ts";
 import { PROVIDER_NAMESPACE_PREFIX } from "../../resources/namespaces.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
+import {
+  InfraProvider,
+  InfraProviderHealthStatus,
+  InfraProviderStatus,
+} from "../../resources/provider/infra_provider.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -33,8 +37,7 @@ import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource, removeResource, selectionOf } from "../../cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 
 function ofProvider(id: string): Selection {
   return selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id });

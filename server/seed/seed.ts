@@ -14,18 +14,19 @@ import { Secret } from "../../base/redact.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { type RandomBytes, SERVER_ADDRESS, TUNNEL_PREFIX } from "../../link/addresses.ts";
 import { generateKey, publicKeyOf } from "../../link/wireguard/keys.ts";
-import { Config as ServerIdentity } from "../../resources/link/config.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import {
+  Config as ServerIdentity,
+  ConnectionParam,
+  SiderolinkAPIConfig,
+} from "../../resources/link/join_config.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
+  JoinToken,
+} from "../../resources/link/join_token.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { FeaturesConfig, SysVersion } from "../../resources/system/server.ts";
 import { ANNOTATION_SOURCE_URL } from "../../resources/labels.ts";
-import { SysVersion } from "../../resources/system/sys_version.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";

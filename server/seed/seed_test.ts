@@ -7,15 +7,16 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
 import { findResource, listResources, putResource } from "../../cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
-import { Config as ServerIdentity } from "../../resources/link/config.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
+import {
+  Config as ServerIdentity,
+  ConnectionParam,
+  ProviderJoinConfig,
+  providerOriginOf,
+} from "../../resources/link/join_config.ts";
+import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
-import { SysVersion } from "../../resources/system/sys_version.ts";
+import { FeaturesConfig, SysVersion } from "../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { seedState, type ServerMaterial } from "./seed.ts";

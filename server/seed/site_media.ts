@@ -17,7 +17,7 @@ import {
   withJoinProxy,
   withSiteDocuments,
 } from "../../controllers/config/image/site_arguments.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { talosInside } from "../../lang/distribution.ts";
 import { talosMinor } from "../../lang/version.ts";

@@ -6,7 +6,7 @@ import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import { Site, SiteRevision } from "../../resources/site/site.ts";
 import { exampleCa, exampleSite } from "../../talos/config/testing_site.ts";
 import { withoutPassword } from "../../talos/config/site.ts";

@@ -24,9 +24,9 @@ import {
   KubernetesRelease,
   KubernetesReleaseList,
 } from "../../resources/kubernetes/kubernetes_release.ts";
-import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
-import { Quirks } from "../../resources/media/quirks.ts";
+import { Quirks } from "../../resources/media/media.ts";
 import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";

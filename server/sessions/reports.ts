@@ -23,8 +23,7 @@ import {
   LABEL_MACHINE_ADDRESS,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { knownTokens } from "../join/known_tokens.ts";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 import { isVolumeLine, nextVolumeFailure } from "./volume_failure.ts";

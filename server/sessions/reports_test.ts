@@ -16,8 +16,7 @@ import {
   ANNOTATION_VOLUME_FAILURE,
   LABEL_MACHINE_ADDRESS,
 } from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { createMachineReports } from "./reports.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 

@@ -12,7 +12,7 @@ import { createDedicatedSessionOpener } from "../../talos/dedicated_session.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, startReconcilers, untilStored } from "./context.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { FORMAT } from "../../cosi/store/format.ts";

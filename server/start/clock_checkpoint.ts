@@ -7,7 +7,7 @@ import { CONFIRM_MS } from "../../base/guarded_clock.ts";
 import { instantMs } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
-import { ClockCheckpoint } from "../../resources/system/clock_checkpoint.ts";
+import { ClockCheckpoint } from "../../resources/system/server.ts";
 import type { Context } from "./context.ts";
 
 const ID = "clock";

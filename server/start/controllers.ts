@@ -15,23 +15,23 @@ import { selectionOf } from "../../cosi/typed.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { configSources, type WritePath } from "./change_sets.ts";
 import { annotateCluster } from "./cluster_annotations.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
-import { Controller } from "../../resources/system/controller.ts";
+import { Controller } from "../../resources/system/meta.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,
   LABEL_ITEM_TYPE,
   LABEL_OPEN_WAIT,
 } from "../../resources/system/controller_wait.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { readInstallerVersion } from "../services/bundles/installer_version.ts";
 import { knownTokens } from "../join/known_tokens.ts";

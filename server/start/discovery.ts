@@ -8,7 +8,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { usesEmbeddedDiscovery } from "../../resources/cluster/embedded_discovery.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { EMBEDDED_DISCOVERY_URL } from "../../talos/config/embedded_discovery.ts";

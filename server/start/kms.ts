@@ -9,7 +9,7 @@ import { KMS_ENDPOINT, KMS_PORT } from "../../base/tunnel.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { decodeText } from "../../lang/text_encoding.ts";
-import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms_status.ts";
+import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
 import { type ClusterKey, parseRecoveryKeys } from "../../resources/encryption/sealed_key.ts";
 import { clustersNeedingKms } from "../machine_services/kms/dependents.ts";
 import { ensureRootKey } from "../machine_services/kms/keys.ts";

@@ -10,7 +10,7 @@ import type { NotificationPorts } from "../../controllers/notifications/target_s
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources } from "../../cosi/typed.ts";
 import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notification_pb.ts";
-import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import { NotificationTargetStatus } from "../../resources/notifications/notifications.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { createSend } from "../services/notifications/send.ts";
 import { releaseTarget } from "../services/notifications/service.ts";

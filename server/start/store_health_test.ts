@@ -13,7 +13,7 @@ import { keepClockCheckpoint } from "./clock_checkpoint.ts";
 import { reportWritability, watchStore } from "./store_health.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { putResource } from "../../cosi/typed.ts";
-import { ClockCheckpoint } from "../../resources/system/clock_checkpoint.ts";
+import { ClockCheckpoint } from "../../resources/system/server.ts";
 
 Deno.test("watchStore() reports the current health first and then every change", async () => {
   const failures: Error[] = [];

@@ -18,7 +18,7 @@ import {
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { ChangePage } from "../../resources/system/change_page.ts";
+import { ChangePage } from "../../resources/system/server.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   type CallContext,

@@ -8,10 +8,8 @@ import { decodeServiceKey, openSigner } from "../../access/signature/signer.ts";
 import { refOf } from "../../cosi/resource.ts";
 import { poll } from "../../cosi/testing_until.ts";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
-import { IdentityStatus } from "../../resources/auth/identity_status.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { ServiceAccountStatus } from "../../resources/auth/service_account_status.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { IdentityStatus, PublicKey, ServiceAccountStatus } from "../../resources/auth/accounts.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import { outcomeOf } from "../../server/api/testing_auth_server.ts";
 import { batutaCommand } from "../support/program.ts";
 

@@ -5,9 +5,8 @@
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
 import { putResource } from "../../cosi/typed.ts";
 import { AuditLogEventType } from "../../proto/gen/omni/management_pb.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
+import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import { ctl, startServerProcess } from "../support/server_process.ts";
 import { type Connection, startSecured } from "../support/secured_server.ts";

@@ -16,9 +16,11 @@ import { draftOf, listResources, newMetadata, putResource } from "../../cosi/typ
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -28,9 +30,8 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { MachineReadmission } from "../../resources/link/admission.ts";
+import { MachineClass, MachineLabel } from "../../resources/machine/machine.ts";
 import { grant, outcomeOf, startAuthTestServer } from "../../server/api/testing_auth_server.ts";
 
 const WORLDS = 8;

@@ -9,10 +9,10 @@ import { State as StateService } from "../../proto/gen/cosi/resource_pb.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
 import { type Role, ROLES } from "../../resources/auth/roles.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
@@ -26,8 +26,7 @@ import {
 } from "../../server/api/testing_auth_server.ts";
 import { type Connection, startSecured } from "../support/secured_server.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 
 const nameOf = (role: Role) =>

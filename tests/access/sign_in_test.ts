@@ -15,9 +15,8 @@ import { createPasswords } from "../../access/sign_in/passwords.ts";
 import { findPerson, forgetRemovedPeople } from "../../access/sign_in/people.ts";
 import { PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource, listResources } from "../../cosi/typed.ts";
-import { SignIn } from "../../resources/auth/sign_in.ts";
-import { LABEL_USER_ID } from "../../resources/auth/user.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { LABEL_USER_ID, SignIn } from "../../resources/auth/accounts.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { ANN, startWithTls } from "../support/sign_in_server.ts";
 import { startSignInPages } from "./sign_in_site.ts";
 

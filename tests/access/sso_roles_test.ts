@@ -7,7 +7,7 @@ import { reloadPrincipal } from "../../access/permissions/principal.ts";
 import type { Assertion } from "../../access/sign_in/provider.ts";
 import type { NewUsers } from "../../access/sign_in/role_rules.ts";
 import { createResource, listResources } from "../../cosi/typed.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { PublicKey } from "../../resources/auth/accounts.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import { ANN } from "../support/sign_in_server.ts";
 import { startSignInPages } from "./sign_in_site.ts";

@@ -17,7 +17,7 @@ import { rolesOfCertificate } from "../../lab/api/access.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import type { Role } from "../../resources/auth/roles.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { knownTokens } from "../../server/join/known_tokens.ts";
 import { parseTalosconfig } from "../../talos/config/secrets/talosconfig.ts";

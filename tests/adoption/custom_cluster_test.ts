@@ -7,11 +7,11 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import { draftOf, findResource, findResources, newMetadata } from "../../cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { startStandaloneCluster } from "../../lab/standalone.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { identityOf } from "../../talos/config/adoption/identity.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { overlayOf, schematicParts } from "../../talos/config/schematic_text.ts";

@@ -14,7 +14,7 @@ import type { State } from "../../cosi/state/state.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import { writeYaml } from "../../lang/yaml/write.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_FOR_MACHINES,

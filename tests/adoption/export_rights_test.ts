@@ -8,9 +8,9 @@ import { peekResource, putResource } from "../../cosi/typed.ts";
 import { ClusterExportService } from "../../proto/gen/batuta/export_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_CLUSTER,

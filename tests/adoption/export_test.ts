@@ -20,8 +20,7 @@ import { type StandaloneCluster, startStandaloneCluster } from "../../lab/standa
 import { ClusterExportService } from "../../proto/gen/batuta/export_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
-import { DetachedMachine } from "../../resources/link/detached_machine.ts";
-import { Link } from "../../resources/link/link.ts";
+import { DetachedMachine, Link } from "../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createClient } from "../../rpc/client.ts";
 import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";

@@ -19,16 +19,16 @@ import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMove } from "../../resources/cluster/cluster_move.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterMove } from "../../resources/cluster/handover.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import {
+  KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
+} from "../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { Machine, MachineClass } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import {
   CLUSTER,
@@ -46,7 +46,7 @@ import {
 } from "../support/server_process.ts";
 import { startProbe } from "./move_probe.ts";
 import { connectionOf, interrupt, move, untilMovable } from "../support/move_command.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 
 const DISRUPTIVE =
   /^(?:Bootstrap|Reset|Reboot|Shutdown|Etcd(?:Leave|Remove|Forfeit|Recover))|Upgrade|Install/;

@@ -16,14 +16,14 @@ import {
 } from "../../lab/standalone.ts";
 import { failsWith } from "../../lab/testing_machine.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterImportStatus } from "../../resources/cluster/cluster_import_status.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
+import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,

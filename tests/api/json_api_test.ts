@@ -10,7 +10,7 @@ import { peekResource, putResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { connectJson } from "../support/json_api.ts";
 import { startSecured } from "../support/secured_server.ts";
 

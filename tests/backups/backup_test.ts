@@ -5,15 +5,12 @@ import { refOf } from "../../cosi/resource.ts";
 import { findResource, putResource } from "../../cosi/typed.ts";
 import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
-import { EtcdBackupOverallStatus } from "../../resources/backup/etcd_backup_overall_status.ts";
-import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/etcd_backup_s3_config.ts";
-import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { EtcdBackup, EtcdBackupOverallStatus } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/backup_store.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -10,8 +10,10 @@ import {
   strictEqual,
 } from "node:assert/strict";
 import { findResource } from "../../cosi/typed.ts";
-import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
+import {
+  ClusterSecretsRotationStatus,
+  RotateKubernetesCA,
+} from "../../resources/rotation/rotation.ts";
 import { readMachineConfig } from "../../lab/machine_config.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";

@@ -9,7 +9,7 @@
  */
 
 import { putResource } from "../../cosi/typed.ts";
-import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/etcd_backup_s3_config.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/backup_store.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { ctl } from "../support/server_process.ts";
 import { hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";

@@ -13,8 +13,8 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { findResources } from "../../cosi/typed.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import {

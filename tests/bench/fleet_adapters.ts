@@ -17,8 +17,8 @@ import { listResources, peekResource, type StateView } from "../../cosi/typed.ts
 import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import type { Tree } from "../../kubernetes/objects.ts";
 import { NODES } from "../../kubernetes/observed.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { KubernetesAccess } from "../../server/start/kubernetes_access.ts";
 import type { MachineChannel } from "../../server/start/machine_channel.ts";

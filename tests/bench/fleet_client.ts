@@ -11,15 +11,14 @@ import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { createResource, type ServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 

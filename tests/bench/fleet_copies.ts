@@ -10,7 +10,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 
 /** The copy number replaces this many trailing characters of machine UUIDs and cluster names. */

@@ -5,10 +5,10 @@
 import { systemClock } from "../../base/clock.ts";
 import { findResource, findResources } from "../../cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
+import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { createCluster, type Goal, untilAll } from "./fleet_client.ts";
 import { HAS_SESSION, inTime, labOf, showProgress, type Site } from "./fleet_site.ts";

@@ -3,7 +3,7 @@
 /** Measures a fleet of cluster members: its creation, restarts of the server, and its idle cost. @module */
 
 import { dirname, join } from "node:path";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { cpuMs, median, residentKib, sized } from "./figures.ts";
 import { findEver, type Goal, logUnexpectedExit, untilNamed } from "./fleet_client.ts";

@@ -15,7 +15,7 @@ import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { extendStore } from "../../cosi/state/store.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { listResources } from "../../cosi/typed.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { openDecompressor } from "../../server/api/compression/open_decompressor.ts";
 import { createCallObserver } from "../../server/api/call_observer.ts";

@@ -4,7 +4,7 @@
 
 import { once } from "node:events";
 import { systemClock } from "../../base/clock.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { formatValue } from "../../scripts/bench_table.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 import { cpuMs, type PeerValue, report, residentKib, sized } from "./figures.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createResource } from "../support/server_process.ts";
 import { sized } from "./figures.ts";

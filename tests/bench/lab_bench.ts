@@ -12,8 +12,8 @@
 import { systemClock } from "../../base/clock.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { type Fleet, startFleet } from "../../lab/fleet/fleet.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import {
   listResources,
   type ServerProcess,

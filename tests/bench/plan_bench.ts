@@ -16,7 +16,7 @@ import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
-import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
+import { MachineJoinConfig } from "../../resources/link/join_config.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import { planSync } from "../../templates/change_set.ts";
 import { readExisting, TEMPLATE_TYPES } from "../../templates/existing.ts";

@@ -14,10 +14,12 @@ import { createResource, selectionOf } from "../../cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import {
+  InfraProvider,
+  InfraProviderHealthStatus,
+} from "../../resources/provider/infra_provider.ts";
+import { MachineRequestSet } from "../../resources/provider/machine_request.ts";
 import { startServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 import { LabCloud } from "../providers/lab_cloud.ts";
 import { buildSdk, Program, serveAnswers } from "../providers/programs.ts";

@@ -7,11 +7,10 @@ import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import { findResource, replaceResource } from "../../cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -19,7 +18,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { writeExecutable } from "../support/program.ts";
 import {

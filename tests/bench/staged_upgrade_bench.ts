@@ -16,7 +16,7 @@ import {
   StagedUpgradeService,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
+import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../resources/staged_upgrades/summary.ts";

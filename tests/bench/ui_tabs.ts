@@ -14,7 +14,7 @@ import {
   UpdateSchema,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { decodeMessage, encodeMessage } from "../../rpc/grpc/service.ts";
 import { cpuMs, report, sized } from "./figures.ts";
 import type { LineProcess } from "./line_process.ts";

@@ -4,7 +4,7 @@
 
 import { doesNotMatch, equal, match } from "node:assert/strict";
 import { findResource, putResource } from "../../cosi/typed.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { BATUTA_IN_SHELL } from "../support/program.ts";
 import { startServerProcess } from "../support/server_process.ts";

@@ -12,7 +12,7 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";

@@ -9,7 +9,7 @@ import { ctlCommand } from "../../cli/ctl/command.ts";
 import { listLeaves, printsData } from "../../cli/ctl/testing.ts";
 import { findResource, findResources, putResource, replaceResource } from "../../cosi/typed.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { type Site, startSite } from "../support/site.ts";

@@ -14,19 +14,18 @@ import {
   MachineSetPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus } from "../../resources/cluster/control_plane.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import {
   createResource,
   listResources,

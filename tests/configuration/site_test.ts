@@ -11,8 +11,10 @@ import { findResource } from "../../cosi/typed.ts";
 import { createWorld } from "../../lab/world.ts";
 import { PreviewService } from "../../proto/gen/batuta/preview_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { MachineMaintenanceConfig } from "../../resources/config/machine_maintenance_config.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineMaintenanceConfig,
+} from "../../resources/config/machine_config.ts";
 import { createClient } from "../../rpc/client.ts";
 import { unzip } from "../../server/services/support/testing.ts";
 import { exampleCa } from "../../talos/config/testing_site.ts";

@@ -10,7 +10,7 @@ import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import { ConfigSecret, secretNameOf } from "../../resources/config/config_secret.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import { NotificationTarget } from "../../resources/notifications/notifications.ts";
 import { createClient } from "../../rpc/client.ts";
 import { startSourceSite } from "./git_source_site.ts";
 

@@ -9,7 +9,7 @@ import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts
 import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "../../proto/gen/talos/machine_pb.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";

@@ -8,7 +8,7 @@ import { findResource } from "../../cosi/typed.ts";
 import { createRepository, HAS_SSHD, serveHttps, serveSsh } from "../../git/testing.ts";
 import { createWorld } from "../../lab/world.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";

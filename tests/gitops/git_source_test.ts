@@ -19,7 +19,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";

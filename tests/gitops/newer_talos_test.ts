@@ -5,7 +5,7 @@
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

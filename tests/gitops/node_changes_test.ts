@@ -8,7 +8,7 @@ import { listResources, peekResource, putResource, removeResource } from "../../
 import type { NodeRecord } from "../../lab/kubernetes/node_table.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { NodeMetadataStatus } from "../../resources/kubernetes/node_metadata_status.ts";
+import { NodeMetadataStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";

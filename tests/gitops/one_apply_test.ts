@@ -11,8 +11,10 @@ import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
-import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../resources/notifications/notifications.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
 import { createClient } from "../../rpc/client.ts";

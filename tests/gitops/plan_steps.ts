@@ -7,9 +7,8 @@ import { planChanges } from "../../cli/ctl/plan/change_set.ts";
 import type { PlanSummary } from "../../cli/ctl/plan/summary.ts";
 import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_MANAGED_BY_GITOPS,
@@ -17,8 +16,8 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineJoinConfig } from "../../resources/link/join_config.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import { put } from "../../server/changes/testing.ts";

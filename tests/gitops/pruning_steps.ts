@@ -5,8 +5,10 @@
 import { equal, match, ok } from "node:assert/strict";
 import { planChanges } from "../../cli/ctl/plan/change_set.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { KubernetesManifestGroup as Group } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import {
+  KubernetesManifestGroup as Group,
+  KubernetesManifestGroupStatus,
+} from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   ClusterRiskStatus,

@@ -9,11 +9,13 @@ import { formatPlan } from "../../cli/ctl/plan/print.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import { PreviewService } from "../../proto/gen/batuta/preview_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import * as label from "../../resources/labels.ts";
 import { createClient } from "../../rpc/client.ts";
 import { put, remove } from "../../server/changes/testing.ts";

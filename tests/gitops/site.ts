@@ -6,7 +6,7 @@ import type { Enrolled } from "../../access/accounts/testing.ts";
 import { listResources } from "../../cosi/typed.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { createWorld, type World } from "../../lab/world.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { type SecuredSite, startSecuredSite } from "../support/secured_cluster.ts";
 import type { Connection } from "../support/secured_server.ts";

@@ -14,7 +14,7 @@ import { isSops } from "../../lang/sops/detect.ts";
 import { binaryContentOf, writeSops } from "../../lang/sops/file.ts";
 import { parseValues } from "../../lang/yaml/value.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import type { TemplateFiles } from "../../templates/content.ts";
 import { loadTemplate } from "../../templates/load.ts";
 import { CLUSTER, CONTROL_PLANE } from "../../templates/testing.ts";

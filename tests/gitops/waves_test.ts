@@ -7,7 +7,7 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";

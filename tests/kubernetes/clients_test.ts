@@ -6,7 +6,7 @@ import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { peekResource } from "../../cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { Role } from "../../resources/auth/roles.ts";
-import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
 import {
   readDirectKubeconfig,
   type SecuredSite,

@@ -23,12 +23,12 @@ import { asText, asTrees, parseTree, valueAt } from "../../kubernetes/objects.ts
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
 import {
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_DRY_RUN,
   ANNOTATION_RETRY_HOOKS,

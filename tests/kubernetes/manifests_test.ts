@@ -9,10 +9,12 @@ import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterWorkloadProxyStatus } from "../../resources/kubernetes/cluster_workload_proxy_status.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
-import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { ClusterWorkloadProxyStatus } from "../../resources/kubernetes/services.ts";
+import {
+  KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
+} from "../../resources/kubernetes/manifests.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_DRY_RUN, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { type SecuredSite, startCluster, startSecuredSite } from "../support/secured_cluster.ts";

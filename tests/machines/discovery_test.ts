@@ -7,7 +7,7 @@ import { codeOf } from "../../base/errors.ts";
 import { silentLogger as log } from "../../base/log.ts";
 import { listResources } from "../../cosi/typed.ts";
 import { Cluster as Discovery } from "../../proto/gen/talos/discovery_pb.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";

@@ -13,21 +13,22 @@ import { paceAt } from "../../lab/machine_core.ts";
 import { DiskEncryptionService } from "../../proto/gen/batuta/disk_encryption_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { DeletedDiskKey } from "../../resources/encryption/deleted_disk_key.ts";
+import { DeletedDiskKey } from "../../resources/encryption/kms.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
-import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
+import {
+  JoinRefusal,
+  MachineReadmission,
+  MachineRevocation,
+  StrangerRefusal,
+} from "../../resources/link/admission.ts";
+import { NodeUniqueToken } from "../../resources/link/link.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";

@@ -11,9 +11,8 @@ import type { MachineOptions } from "../../lab/machine_options.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -21,8 +20,8 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineInstallation } from "../../resources/machine/installation.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import {
   createResource,
   ctl,

@@ -15,18 +15,21 @@ import {
   ANNOTATION_MAX_USES,
   ANNOTATION_USES,
 } from "../../resources/labels.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
-import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
-import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
-import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
+import { ConnectionParam, MachineJoinConfig } from "../../resources/link/join_config.ts";
+import {
+  DefaultJoinToken,
+  JoinToken,
+  JoinTokenStatus,
+  JoinTokenUsage,
+} from "../../resources/link/join_token.ts";
+import {
+  JoinRefusal,
+  MachineReadmission,
+  MachineRevocation,
+} from "../../resources/link/admission.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
-import { FeaturesConfig } from "../../resources/system/features_config.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { FeaturesConfig } from "../../resources/system/server.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { defaultToken } from "../../server/join/tokens.ts";

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { passphraseOf } from "../../cli/ctl/disk/passphrase.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { formatRecoveryKey } from "../../resources/encryption/sealed_key.ts";
-import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
+import { MachineRevocation } from "../../resources/link/admission.ts";
 import { findClusterKey } from "../../server/machine_services/kms/keys.ts";
 import { KEY_ID, MACHINE, startTestKms } from "../../server/machine_services/kms/testing.ts";
 import { BATUTA } from "../support/program.ts";

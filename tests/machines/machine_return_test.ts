@@ -12,13 +12,10 @@ import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE } from "../../lab/boot/status.ts"
 import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { Link } from "../../resources/link/link.ts";
-import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
-import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { JoinRefusal, StrangerRefusal } from "../../resources/link/admission.ts";
+import { Link, NodeUniqueTokenStatus } from "../../resources/link/link.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import {
   createCluster,
   DEADLINE_MS,

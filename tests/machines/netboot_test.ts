@@ -27,13 +27,10 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { DetachedMachine } from "../../resources/link/detached_machine.ts";
-import { JoinRefusal } from "../../resources/link/join_refusal.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { DetachedMachine, Link } from "../../resources/link/link.ts";
+import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { Link } from "../../resources/link/link.ts";
-import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { connectImageFactory } from "../../server/api/schematics.ts";
 import { tokenlessSchematic } from "../../server/machine_services/netboot/schematic.ts";
 import { createBootTokens } from "../../server/machine_services/netboot/tokens.ts";

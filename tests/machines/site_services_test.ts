@@ -10,7 +10,7 @@ import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { DiscoveryAffiliate } from "../../resources/cluster/discovery_affiliate.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";

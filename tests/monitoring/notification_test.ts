@@ -6,10 +6,10 @@ import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/
 import { putResource, removeResource } from "../../cosi/typed.ts";
 import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import { NotificationTarget } from "../../resources/notifications/notifications.ts";
 import { createClient } from "../../rpc/client.ts";
 import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
 import type { Settings } from "../../server/services/notifications/testing.ts";

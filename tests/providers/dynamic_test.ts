@@ -15,8 +15,7 @@ import {
 } from "../../cosi/typed.ts";
 import { CloudProvider } from "../../proto/gen/autoscaler/externalgrpc_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_REPLACE,
@@ -26,18 +25,22 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../resources/provider/autoscaling.ts";
-import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ClusterMachineRequestStatus,
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+  InfraProviderStatus,
+} from "../../resources/provider/infra_provider.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";

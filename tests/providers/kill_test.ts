@@ -11,12 +11,14 @@ import { createResource, findResources } from "../../cosi/typed.ts";
 import { MachineRequestStatusSpec_Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
 import {
   type ServerProcess,
   startServerProcess,

@@ -6,10 +6,12 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import type { State } from "../../cosi/state/state.ts";
 import { putResource } from "../../cosi/typed.ts";
-import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
-import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import {
+  ConfigPatchRequest,
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../resources/provider/machine_request.ts";
+import { InfraProviderStatus } from "../../resources/provider/infra_provider.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { endChild } from "../support/child_process.ts";
 import { buildGo } from "../support/go_program.ts";

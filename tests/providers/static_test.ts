@@ -8,18 +8,18 @@ import { refOf } from "../../cosi/resource.ts";
 import { createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
 import { MachineStatusSpec_PowerState as Power } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { BMCConfig } from "../../resources/provider/bmc_config.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineBMCConfig } from "../../resources/provider/infra_machine_bmc_config.ts";
-import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
-import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
-import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
+import { BMCConfig, InfraMachineBMCConfig } from "../../resources/provider/bmc_config.ts";
+import {
+  InfraMachine,
+  InfraMachineConfig,
+  InfraMachineRegistration,
+  InfraMachineStatus,
+} from "../../resources/provider/infra_machine.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { Board } from "./board.ts";
 import { buildSdk, Program, providerTest, serveAnswers } from "./programs.ts";

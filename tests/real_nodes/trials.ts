@@ -6,7 +6,7 @@ import { deepStrictEqual, fail, match, ok, rejects } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { findResources } from "../../cosi/typed.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ClusterProbeStatus } from "../../resources/config/config_verification.ts";

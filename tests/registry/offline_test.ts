@@ -9,21 +9,22 @@ import { paceAt } from "../../lab/machine_core.ts";
 import { importBundle } from "../../registry/import.ts";
 import { temporaryDirectory } from "../../registry/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_SCHEMATIC_ERROR,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import {
+  ExtensionsConfiguration,
+  SchematicConfiguration,
+} from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { kernelArgs, within } from "../support/server_process.ts";
 import { startOfflineSite } from "./offline_site.ts";

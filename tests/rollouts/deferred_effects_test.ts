@@ -6,7 +6,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { putResource } from "../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";

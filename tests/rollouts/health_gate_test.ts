@@ -6,8 +6,8 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { findResource, removeResource } from "../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
 import { listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";

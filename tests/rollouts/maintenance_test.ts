@@ -8,12 +8,12 @@ import { findResource, findResources, putResource, removeResource } from "../../
 import { startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import {

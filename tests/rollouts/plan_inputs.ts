@@ -11,15 +11,14 @@ import {
   ClusterSpec_FeaturesSchema as FeaturesSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { withEndpoint } from "../../resources/cluster/own_endpoint.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import * as label from "../../resources/labels.ts";
-import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { MachineInstallDiskConfig } from "../../resources/machine/installation.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { put, remove } from "../../server/changes/testing.ts";
 import type { Chance } from "../simulation/chance.ts";

@@ -7,11 +7,11 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import { findResource, findResources } from "../../cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { createClient } from "../../rpc/client.ts";
 import { ctl, within } from "../support/server_process.ts";
 import { answer } from "../support/answer.ts";

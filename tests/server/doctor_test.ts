@@ -6,7 +6,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { findResource, putResource } from "../../cosi/typed.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";

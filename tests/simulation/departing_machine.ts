@@ -8,16 +8,15 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
+import { type Content, createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import type { Content } from "../../cosi/typed.ts";
 import type { EtcdCluster } from "../../lab/etcd/cluster.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { Chance } from "./chance.ts";
 import type { VirtualClock } from "./virtual_clock.ts";
 

@@ -32,7 +32,7 @@ import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
 import { EMPTY_NODES, kubernetesEvidence } from "./evidence_ports.ts";

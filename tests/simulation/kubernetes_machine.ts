@@ -14,15 +14,13 @@ import {
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { type Content, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
-  desiredVersion,
-  KubernetesRollout,
-} from "../../resources/kubernetes/kubernetes_rollout.ts";
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,

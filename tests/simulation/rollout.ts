@@ -14,15 +14,16 @@
 import { createHash } from "node:crypto";
 import type { Program } from "../../lab/kubernetes/flags.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
@@ -31,7 +32,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "./config.ts";
 import { clusterSecrets, endpointOf } from "./evidence_ports.ts";
 import { Fleet, type FleetSet, type WorkerOptions } from "./fleet.ts";

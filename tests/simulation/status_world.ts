@@ -21,13 +21,13 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { type Content, peekResource, putResource } from "../../cosi/typed.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -35,10 +35,9 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus, TalosService } from "../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { Chance } from "./chance.ts";
 import { VirtualClock } from "./virtual_clock.ts";
 

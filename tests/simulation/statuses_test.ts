@@ -18,10 +18,10 @@ import {
   MachineSetPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus } from "../../resources/cluster/control_plane.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { Chance } from "./chance.ts";
 import {
   CLUSTER,

@@ -16,13 +16,13 @@ import { talosUpgradeStatusController } from "../../controllers/upgrade/talos_up
 import { upgradeRolloutController } from "../../controllers/upgrade/upgrade_rollout.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { MachineConfigGenOption } from "../../resources/config/machine_config.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { annotationsOf, CLUSTER, Life, STEP_MS } from "./rollout.ts";
 import type { SimulationResult } from "./simulation.ts";
 import {

@@ -7,8 +7,8 @@ import { listResources, peekResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { INITIAL_SETTINGS, renderConfig } from "./config.ts";
 import { Life, STEP_MS } from "./rollout.ts";
 

@@ -10,11 +10,9 @@
 import type { State } from "../../cosi/state/state.ts";
 import { findResource, putResource } from "../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { MachineClass, MachineLabel } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import type { Life, Phase } from "../support/cluster_life.ts";
 

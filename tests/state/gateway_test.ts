@@ -13,7 +13,7 @@ import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
 import { removeResource } from "../../cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { admitToken } from "../../server/proxy/kubernetes/admission.ts";
 import { GATEWAY_TYPES } from "../../server/start/gateway.ts";

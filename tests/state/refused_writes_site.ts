@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { formatError } from "../../base/errors.ts";
 import { startEtcdCluster } from "../../cosi/store/etcd/testing_cluster.ts";
 import { createResource } from "../../cosi/typed.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { startServerProcess } from "../support/server_process.ts";
 import { systemClock } from "../../base/clock.ts";

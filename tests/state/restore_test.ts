@@ -10,11 +10,10 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { refOf } from "../../cosi/resource.ts";
 import { createResource, findResource, findResources, putResource } from "../../cosi/typed.ts";
-import { DeletedCluster } from "../../resources/backup/deleted_cluster.ts";
+import { DeletedCluster } from "../../resources/backup/etcd_backups.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_RESTORE_FROM,
@@ -28,9 +27,9 @@ import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { ctl } from "../support/server_process.ts";
 import { type BackupSite, startBackupSite } from "../support/backup_site.ts";
-import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { batutaCommand } from "../support/program.ts";
 
 /** The cluster is upgraded to these versions after the backup. */

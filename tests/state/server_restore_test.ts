@@ -8,7 +8,7 @@ import { dirname } from "node:path";
 import { FORMAT, IMPORTING } from "../../cosi/store/format.ts";
 import { openStopped } from "../../cosi/store/stopped.ts";
 import { findResource, putResource } from "../../cosi/typed.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { setConfigKeys } from "../../cli/config_edit.ts";
 import { hasProgram } from "../support/run_program.ts";
 import { ctl, type ServerProcess, startServerProcess } from "../support/server_process.ts";

@@ -12,7 +12,7 @@ import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import {
   CLUSTER,

@@ -11,7 +11,7 @@ import type { KubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import type { KubeconfigRequestSchema } from "../../proto/gen/omni/management_pb.ts";
-import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
 import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "./emulated_cluster.ts";
 import { freeTcpPort, freeUdpPort } from "./ports.ts";
 import { TALOS_VERSION, within } from "./server_process.ts";

@@ -5,9 +5,8 @@
 import type { State } from "../../cosi/state/state.ts";
 import { findResources } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -13,7 +13,7 @@ import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/spec
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "./emulated_cluster.ts";
 import { createResource, listResources, TALOS_VERSION, within } from "./server_process.ts";
 import { type Site, startSite } from "./site.ts";

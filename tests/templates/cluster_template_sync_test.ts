@@ -5,11 +5,11 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterTemplateRecord } from "../../resources/cluster/cluster_template_record.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterTemplateRecord } from "../../resources/cluster/handover.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigPatch } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   LABEL_CLUSTER,

@@ -5,8 +5,7 @@
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { MachineAssignment } from "../../resources/config/machine_assignment.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { buildGoProgram } from "../support/go_program.ts";
 import { createResource, listResources, TALOS_VERSION, within } from "../support/server_process.ts";

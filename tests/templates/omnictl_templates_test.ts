@@ -5,10 +5,10 @@
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MEM, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { freeTcpPort } from "../support/ports.ts";
@@ -17,9 +17,8 @@ import { startSite } from "../support/site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { refOf } from "../../cosi/resource.ts";
-import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 
 const NAME = "everyday";
 

@@ -7,7 +7,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { listResources } from "../../cosi/typed.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { MachineLabel } from "../../resources/machine/machine.ts";
 import { assertAccessible } from "./browser.ts";
 import { type Ui, uiTest } from "./harness.ts";
 import { fillFleet } from "./large_fleet.ts";

@@ -22,19 +22,16 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
 import * as label from "../../resources/labels.ts";
-import { Machine } from "../../resources/machine/machine.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import { TalosSystemInformation } from "../../resources/talos_cache/hardware.ts";
 import { ConfigReason } from "../../resources/reasons/config.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
-import { Controller } from "../../resources/system/controller.ts";
+import { Controller } from "../../resources/system/meta.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,

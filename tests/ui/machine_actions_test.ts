@@ -8,10 +8,10 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import type { Page } from "playwright-core";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
+import { MachineLabel } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { runCluster, type Ui, uiTest } from "./harness.ts";

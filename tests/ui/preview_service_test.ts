@@ -30,19 +30,18 @@ import {
 import type { Role } from "../../resources/auth/roles.ts";
 import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import * as label from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineJoinConfig } from "../../resources/link/join_config.ts";
+import { MachineClass, MachineLabel, MachineStatus } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";

@@ -3,7 +3,7 @@
 // Takes the README screenshot: the start page of a real server with a simulated fleet.
 
 import { putResource } from "../../cosi/typed.ts";
-import { OngoingTask } from "../../resources/cluster/ongoing_task.ts";
+import { OngoingTask } from "../../resources/cluster/cluster_statuses.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { startUi } from "./harness.ts";
 import { fillFleet } from "./large_fleet.ts";

@@ -11,12 +11,10 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { listResources, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../proto/gen/omni/specs_pb.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_REPLACE, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
-import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { InfraMachine } from "../../resources/provider/infra_machine.ts";
-import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
+import { MachineClass, MachineStatus } from "../../resources/machine/machine.ts";
+import { InfraMachine, InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
 import type { Ui } from "./harness.ts";
 
 async function click(page: Page, ...names: string[]): Promise<void> {

@@ -9,7 +9,7 @@ import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ANNOTATION_IMAGE_SOURCES, LABEL_CLUSTER } from "../../resources/labels.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
 import { createResource, ctl, within } from "../support/server_process.ts";

@@ -6,9 +6,9 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { findResource, findResources } from "../../cosi/typed.ts";
 import { createWorld } from "../../lab/world.ts";
-import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
+import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
+import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";

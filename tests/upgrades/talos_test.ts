@@ -9,19 +9,19 @@ import type { EmulatedMachine } from "../../lab/machine.ts";
 import { META_UPGRADE } from "../../lab/boot/status.ts";
 import type { ClusterWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
-import { KernelArgs } from "../../resources/talos/kernel_args.ts";
-import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
-import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
+import {
+  ExtensionsConfiguration,
+  MachineExtensionsStatus,
+} from "../../resources/talos/extensions.ts";
+import { KernelArgs, KernelArgsStatus } from "../../resources/talos/kernel_args.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
 import { createResource, ctl, JOIN_TOKEN, within } from "../support/server_process.ts";
 import {

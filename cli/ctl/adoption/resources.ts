@@ -19,9 +19,8 @@ import {
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { adoptionTokenName, isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ImportedClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
@@ -38,7 +37,7 @@ import {
 } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
 import { whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import type { AdoptionPlan } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";

@@ -6,8 +6,8 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ImportedClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,

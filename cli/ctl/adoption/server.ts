@@ -7,7 +7,7 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";

@@ -6,9 +6,8 @@ import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { oneLine } from "../../../base/words.ts";
 import { findResource } from "../../../cosi/typed.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
-import { ClusterKubernetesNodes } from "../../../resources/kubernetes/cluster_kubernetes_nodes.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
+import { ClusterKubernetesNodes, KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import type { Adoption } from "./resources.ts";
 import { type AdoptingServer, waitUntil } from "./server.ts";
 

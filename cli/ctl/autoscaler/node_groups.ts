@@ -13,17 +13,18 @@ import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources, selectionOf } from "../../../cosi/typed.ts";
 import type { NamedNode } from "../../../proto/gen/autoscaler/externalgrpc_pb.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   AUTOSCALER_PREFIX,
   type Autoscaling,
   readAutoscaling,
 } from "../../../resources/provider/autoscaling.ts";
-import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
+import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { type Instance, instancesOf } from "../../../resources/provider/set_instances.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import type { ServerOperation } from "../plan/change_set.ts";

@@ -4,13 +4,14 @@ import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
 import { NamedNodeSchema } from "../../../proto/gen/autoscaler/externalgrpc_pb.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
-import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
+import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { NodeGroups } from "./node_groups.ts";
 
 const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "w" };

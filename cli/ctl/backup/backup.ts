@@ -6,10 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import type { ServerBackupStatusSpec } from "../../../proto/gen/batuta/durability_pb.ts";
-import {
-  EtcdBackupS3Config,
-  S3_CONFIG_ID,
-} from "../../../resources/backup/etcd_backup_s3_config.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import {
   SERVER_BACKUP_ID as id,
   ServerBackupRequest,

@@ -8,9 +8,11 @@ import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources, putResource, selectionOf } from "../../../cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
-import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
+import {
+  EtcdBackup,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+} from "../../../resources/backup/etcd_backups.ts";
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { getCluster } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -8,7 +8,7 @@ import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, findResource } from "../../../cosi/typed.ts";
 import { parseRelease } from "../../../lang/version.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";

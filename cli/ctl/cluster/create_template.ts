@@ -10,7 +10,7 @@ import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { setIdOf } from "../../../templates/ids.ts";
 import type { PatchItem, SetDocument, TemplateDocument } from "../../../templates/model.ts";
 import { readText } from "../../input_file.ts";

@@ -5,7 +5,7 @@
 import { oneLine } from "../../../base/words.ts";
 import { instantMs } from "../../../cosi/resource.ts";
 import { findResources } from "../../../cosi/typed.ts";
-import { DeletedCluster } from "../../../resources/backup/deleted_cluster.ts";
+import { DeletedCluster } from "../../../resources/backup/etcd_backups.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";
 import { writeOutput } from "../../output_write.ts";

@@ -6,7 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { draftOf, findResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { addressOf, withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
 import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_FROM_TEMPLATE } from "../../../resources/labels.ts";

@@ -5,10 +5,10 @@
 import { compareNames } from "../../../base/words.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { findResources } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Inventory } from "../../../templates/free_machines.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { defaultTalosVersion, matchVersion } from "../../../resources/talos/default_versions.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";

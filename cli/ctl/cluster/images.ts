@@ -7,7 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, findResource, findResources } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {
   type ClusterSources,
   formatSources,
@@ -15,7 +15,7 @@ import {
   sourcesOf,
 } from "../../../resources/cluster/image_sources.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { withState } from "../connect.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";

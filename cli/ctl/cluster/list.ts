@@ -8,7 +8,7 @@ import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources } from "../../../cosi/typed.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import { type ContextsOptions, printList } from "../across_contexts.ts";

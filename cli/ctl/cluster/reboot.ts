@@ -7,7 +7,7 @@ import { listedNames, oneLine } from "../../../base/words.ts";
 import { findResources, selectionOf } from "../../../cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,

@@ -11,8 +11,7 @@ import {
   type EtcdRecoverySpec,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { listBackups } from "./backup.ts";
 import { getCluster } from "./list.ts";

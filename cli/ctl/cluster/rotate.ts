@@ -7,10 +7,12 @@ import { listedNames } from "../../../base/words.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, putResource } from "../../../cosi/typed.ts";
 import { SecretRotationSpec_Component as Component } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { PodRestartStatus } from "../../../resources/rotation/pod_restart_status.ts";
-import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
+import {
+  ClusterSecretsRotationStatus,
+  PodRestartStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+} from "../../../resources/rotation/rotation.ts";
 import { getCluster } from "./list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

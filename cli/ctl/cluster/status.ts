@@ -18,7 +18,7 @@ import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
 import { findResource, newMetadata } from "../../../cosi/typed.ts";
 import { create } from "@bufbuild/protobuf";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { formatData, formatItem, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";

@@ -6,7 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { type Content, newMetadata } from "../../../cosi/typed.ts";
 import { LABEL_READY_TO_USE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import type { Inventory } from "../../../templates/free_machines.ts";
 

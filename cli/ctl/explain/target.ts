@@ -7,8 +7,8 @@ import { findNearest } from "../../../base/nearest.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { resolveMachine } from "../machine/name.ts";
 
 /** A single word is the name of a cluster, or else of a machine. The type `node` means a machine. */

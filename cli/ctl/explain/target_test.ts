@@ -3,7 +3,7 @@
 import { rejects } from "node:assert/strict";
 import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, newMetadata } from "../../../cosi/typed.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { TestState } from "../../../templates/testing.ts";
 import { findTarget } from "./target.ts";
 

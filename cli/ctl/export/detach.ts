@@ -13,7 +13,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { type Content, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/cluster_workload_proxy_status.ts";
+import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/services.ts";
 import { ANNOTATION_CLUSTER_DETACH, ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/server.ts";
 import { tearDownWithoutReset } from "../cluster/detach_removal.ts";

@@ -24,11 +24,11 @@ import {
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../../resources/link/join_token.ts";
-import { JoinTokenStatus } from "../../../resources/link/join_token_status.ts";
-import { JoinTokenUsage } from "../../../resources/link/join_token_usage.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+  JoinToken,
+  JoinTokenStatus,
+  JoinTokenUsage,
+} from "../../../resources/link/join_token.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   limitsOf,
   tokenFingerprint,

@@ -5,8 +5,8 @@
 import { CodedError } from "../../../base/errors.ts";
 import { ctl } from "../../../base/shell.ts";
 import { findResource } from "../../../cosi/typed.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";

@@ -4,9 +4,11 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  MachineConfigDiff,
+  MachinePendingUpdate,
+} from "../../../resources/config/machine_config.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";

@@ -15,7 +15,7 @@ import {
   namesOfMachine,
   plainName,
 } from "../../../resources/machine/machine_names.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
 
 /** The types whose IDs are the UUIDs of machines. */

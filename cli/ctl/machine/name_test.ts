@@ -4,10 +4,10 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { openState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { createResource, draftOf, newMetadata } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { readHostNames, resolveDrafts, resolveMachines } from "./name.ts";
 
 const uuid = (digit: number): string => `${digit}0000000-0000-4000-a000-00000000000a`;

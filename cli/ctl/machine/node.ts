@@ -7,7 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { Selection, State } from "../../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,

@@ -7,7 +7,7 @@ import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import type { CheckHealthReply } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { isReady, reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
 import { type CallOptions, type Client, createClient } from "../../../rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";

@@ -6,7 +6,7 @@ import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CONNECTED } from "../../../resources/labels.ts";
 import type { OnMachine } from "./operations.ts";
 import { findDelay } from "./power.ts";

@@ -10,8 +10,7 @@ import {
   ANNOTATION_READMIT_FROM_DISK,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
+import { MachineReadmission, MachineRevocation } from "../../../resources/link/admission.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";

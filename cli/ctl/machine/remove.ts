@@ -7,7 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";

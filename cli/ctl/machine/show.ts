@@ -5,10 +5,10 @@
 import { CodedError } from "../../../base/errors.ts";
 import { instantMs } from "../../../cosi/resource.ts";
 import { findResource } from "../../../cosi/typed.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { OutputOptions } from "../output/formats.ts";

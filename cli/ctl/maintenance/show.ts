@@ -10,9 +10,9 @@ import type {
   ClusterMaintenanceSpec as Spec,
   MaintenanceWindow,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold, findOpening, printTime } from "../../../resources/maintenance/hold.ts";

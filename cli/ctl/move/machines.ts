@@ -6,7 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources } from "../../../cosi/typed.ts";
 import { ClusterMoveService, type ClusterMoveSpec } from "../../../proto/gen/batuta/move_pb.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { mapNodes } from "../adoption/nodes.ts";

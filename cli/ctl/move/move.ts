@@ -12,7 +12,7 @@ import {
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import type { AdoptingServer } from "../adoption/server.ts";

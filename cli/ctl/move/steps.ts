@@ -18,7 +18,7 @@ import {
   type MoveReport,
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
+import { ClusterMove } from "../../../resources/cluster/handover.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/server.ts";

@@ -11,7 +11,7 @@ import {
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { definitionOf } from "../../../resources/notifications/events.ts";
-import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
+import { deliveryStateOf } from "../../../resources/notifications/notifications.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { printRows, timeOf } from "../output/rows.ts";
 import { withNotifications } from "./notification.ts";

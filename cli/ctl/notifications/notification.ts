@@ -6,8 +6,10 @@ import { sh } from "../../../base/shell.ts";
 import { type Ref, refOf } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { NotificationService } from "../../../proto/gen/batuta/notification_pb.ts";
-import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../../resources/notifications/notifications.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { readCredentialFile } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";

@@ -8,7 +8,7 @@ import type { Metadata } from "../../../cosi/resource.ts";
 import type { RawResource } from "../../../cosi/state/raw_resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,

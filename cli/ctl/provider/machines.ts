@@ -12,9 +12,8 @@ import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   MachineStatusSpec_PowerState as Power,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
-import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import type { ConfirmOptions } from "../confirm.ts";

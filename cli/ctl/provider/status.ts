@@ -17,14 +17,20 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_STATIC_PROVIDER,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
-import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
-import { InfraMachineRegistration } from "../../../resources/provider/infra_machine_registration.ts";
-import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import { InfraProviderCombinedStatus } from "../../../resources/provider/infra_provider_combined_status.ts";
-import { InfraProviderStatus } from "../../../resources/provider/infra_provider_status.ts";
-import { MachineRequest } from "../../../resources/provider/machine_request.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import {
+  ClusterMachineRequestStatus,
+  MachineRequest,
+} from "../../../resources/provider/machine_request.ts";
+import {
+  InfraMachineConfig,
+  InfraMachineRegistration,
+} from "../../../resources/provider/infra_machine.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+  InfraProviderStatus,
+} from "../../../resources/provider/infra_provider.ts";
 import { ControllerWait, LABEL_ITEM_TYPE } from "../../../resources/system/controller_wait.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";

@@ -4,7 +4,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { whyScheduleIsOff } from "../../../resources/backup/etcd_backup_status.ts";
+import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 
 /** Warns of a backup interval that has no effect. On the wire, `enabled: false` equals no value. */

@@ -3,8 +3,8 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { newMetadata } from "../../../cosi/typed.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { columnsOf } from "../../../resources/text/columns.ts";
 import { createTable } from "../output/table.ts";
 

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { newMetadata } from "../../../cosi/typed.ts";
-import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { MachineLabel } from "../../../resources/machine/machine.ts";
 import { createPrinter } from "./output.ts";
 
 const LONG = "x".repeat(100);

@@ -5,7 +5,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { parseIp } from "../../../lang/ip.ts";
-import type { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";
 

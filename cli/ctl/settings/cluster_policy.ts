@@ -11,7 +11,7 @@ import { draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { formatSources, isSameSources } from "../../../resources/cluster/image_sources.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";

@@ -7,7 +7,7 @@ import type { State } from "../../../cosi/state/state.ts";
 import { selectionOf } from "../../../cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster, readCluster } from "../cluster/list.ts";

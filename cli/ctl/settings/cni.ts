@@ -7,7 +7,7 @@ import type { Metadata } from "../../../cosi/resource.ts";
 import { draftOf } from "../../../cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";

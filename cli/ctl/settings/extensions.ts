@@ -13,8 +13,8 @@ import {
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { TalosExtensions } from "../../../resources/media/media.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import {
   findExtensions,
   findNearestExtension,

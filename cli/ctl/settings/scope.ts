@@ -14,7 +14,7 @@ import {
   type YamlValue,
 } from "../../../lang/yaml/write.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -23,7 +23,7 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { pick } from "../../../templates/merge.ts";
 import type { Pairs, PatchItem } from "../../../templates/model.ts";
 import { resolveMachine } from "../machine/name.ts";

@@ -13,8 +13,8 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import type { Pairs } from "../../../templates/model.ts";
 import { cniChanges } from "./cni.ts";
 import { editExtensions, type List, offeredNames } from "./extensions.ts";

@@ -8,7 +8,7 @@ import { subnetContains } from "../../../lang/ip.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import { parseValues } from "../../../lang/yaml/value.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import type { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { chooseInterface, isNone, readAddress } from "./addresses.ts";
 import { findOwnPatch, nameOf, patchText, type Scope, writePatch } from "./scope.ts";
 

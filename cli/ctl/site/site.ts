@@ -7,7 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { draftOf, findResource, findResources, newMetadata } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {
   ClusterSite,
   NO_REVISION,

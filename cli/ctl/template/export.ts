@@ -5,7 +5,7 @@
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
 import { findResources, selectionOf } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { machineOfPatch, readExisting } from "../../../templates/existing.ts";

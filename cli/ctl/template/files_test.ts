@@ -5,7 +5,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { formatObjectName, parseManifests } from "../../../lang/yaml/manifests.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { CLUSTER, CONTROL_PLANE } from "../../../templates/testing.ts";
 import { findTemplates, loadTemplates } from "./files.ts";
 

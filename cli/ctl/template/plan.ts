@@ -13,12 +13,11 @@ import {
   Weight,
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterTemplateRecord } from "../../../resources/cluster/cluster_template_record.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterTemplateRecord } from "../../../resources/cluster/handover.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigSecret, secretScopeOf } from "../../../resources/config/config_secret.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { changeMessageOf } from "../../../templates/change_messages.ts";
 import { type ChangeSet, planSync, type SyncOptions } from "../../../templates/change_set.ts";

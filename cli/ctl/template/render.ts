@@ -3,7 +3,7 @@
 /** `batuta ctl template validate` and `render`, which need no server. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
 import { typeOf } from "../../../templates/existing.ts";

@@ -25,24 +25,26 @@ import type { Plan } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+  ImportedClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterImportStatus, ClusterMove } from "../../../resources/cluster/handover.ts";
 import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import {
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { SecretRotation } from "../../../resources/rotation/rotation.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { findTarget, OTHER_TARGETS } from "../../talos/target.ts";

@@ -5,14 +5,15 @@ import { systemClock } from "../../../base/clock.ts";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+  ImportedClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterImportStatus, ClusterMove } from "../../../resources/cluster/handover.ts";
+import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import { ANNOTATION_IMPORT_IN_PROGRESS, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
+import { SecretRotation } from "../../../resources/rotation/rotation.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import {
   bundleOfSecrets,

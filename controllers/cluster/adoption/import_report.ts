@@ -4,11 +4,13 @@
 
 import { type FactsOf, many } from "../../../cosi/inputs.ts";
 import type { Metadata } from "../../../cosi/resource.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { describeChanges } from "../../../resources/config/import_check.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";

@@ -22,7 +22,7 @@ import {
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { describeChanges } from "../../../resources/config/import_check.ts";
 import { ANNOTATION_ACCEPT_IMPORT_CHANGES } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";

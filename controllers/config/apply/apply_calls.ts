@@ -4,7 +4,7 @@
 
 import { codeOf, formatError } from "../../../base/errors.ts";
 import type { SpecOf } from "../../../cosi/resource.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import {
   changedSettings,

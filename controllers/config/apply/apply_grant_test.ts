@@ -8,8 +8,10 @@ import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { fakeTarget } from "../../etcd/testing.ts";

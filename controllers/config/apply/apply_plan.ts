@@ -27,7 +27,7 @@ import {
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { Reason } from "../../../base/reason.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";

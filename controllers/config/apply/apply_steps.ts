@@ -8,8 +8,10 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  type ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { addedTaints, formatTaint } from "../../../talos/config/node_metadata.ts";
 import { appliedOf } from "../../risk/config/machine_facts.ts";

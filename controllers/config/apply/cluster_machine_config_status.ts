@@ -28,11 +28,15 @@ import {
   TrialStep,
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -40,7 +44,7 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import { findDisruptionWait, findYield } from "../../disruption/tickets.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
+import { MachineInstallation } from "../../../resources/machine/installation.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { leaveCluster, type RemovalPorts } from "../../removal/leave_cluster.ts";

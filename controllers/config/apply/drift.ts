@@ -15,8 +15,10 @@ import type { Found } from "../../../cosi/inputs.ts";
 import type { SpecOf } from "../../../cosi/resource.ts";
 import { mapStrings } from "../../../lang/secret_references.ts";
 import { ConfigDriftSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { hashSecrets } from "../../../talos/config/effects/secret_hashes.ts";

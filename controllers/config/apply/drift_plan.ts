@@ -16,7 +16,7 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import type { TalosApi } from "../../../talos/api.ts";

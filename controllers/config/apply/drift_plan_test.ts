@@ -12,16 +12,18 @@ import { type Content, newMetadata } from "../../../cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { disruptionControllers } from "../../disruption/testing.ts";

@@ -4,8 +4,10 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { newMetadata } from "../../../cosi/typed.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { insertSecrets, secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { findDriftRisks } from "../../risk/config/drift.ts";

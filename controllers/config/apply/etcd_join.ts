@@ -6,9 +6,11 @@ import type { Reason } from "../../../base/reason.ts";
 import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  type ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";

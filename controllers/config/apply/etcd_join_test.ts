@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import type { Reason } from "../../../base/reason.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { whyEtcdIsBusy, whyNotJoining } from "./etcd_join.ts";

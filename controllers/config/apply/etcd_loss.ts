@@ -13,9 +13,11 @@ import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as MemberStage } from "../../../proto/gen/omni/specs_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
-import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import {
+  type ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";

@@ -14,7 +14,7 @@ import {
   type LastConfigChange,
   LastConfigChangeSchema,
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 import type { AppliedConfig } from "../config_facts.ts";
 

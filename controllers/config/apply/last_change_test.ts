@@ -2,7 +2,7 @@
 
 import { strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { describeLastChange } from "./last_change.ts";
 
 Deno.test("a new document is named by its kind and its own keys, without values", () => {

@@ -11,8 +11,10 @@ import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type FactsOf, many, outside, quiet } from "../../../cosi/inputs.ts";
 import type { PlanMany } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigDiff,
+} from "../../../resources/config/machine_config.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { findLastChange } from "./last_change.ts";
 

@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigDiff,
+} from "../../../resources/config/machine_config.ts";
 import { changeOf } from "./last_change.ts";
 import { planMachineConfigDiffs } from "./machine_config_diffs.ts";
 

@@ -12,9 +12,11 @@ import { type FactsOf, type Found, one } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+  MachinePendingUpdate,
+} from "../../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { diffWithHeader } from "../../../talos/config/diff.ts";
 import { isSameImage } from "../../upgrade/system_image.ts";

@@ -3,8 +3,10 @@
 import { match, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { redactedText } from "./config_text.ts";
 import { planMachinePendingUpdate } from "./machine_pending_updates.ts";
 

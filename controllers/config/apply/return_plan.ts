@@ -14,7 +14,7 @@ import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isBooted } from "../../health/checks.ts";

@@ -9,7 +9,7 @@ import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/b
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";

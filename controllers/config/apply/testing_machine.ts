@@ -8,12 +8,12 @@ import type { Controller } from "../../../cosi/controller.ts";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import {
   clusterMachineConfigStatusController,
   type ConfigPort,

@@ -20,9 +20,11 @@ import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   currentAssignment,
@@ -33,7 +35,7 @@ import {
   membershipOf,
   variableSourcesOf,
 } from "../../../resources/config/machine_assignment.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -42,7 +44,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { namesOfMachine, plainName } from "../../../resources/machine/machine_names.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";

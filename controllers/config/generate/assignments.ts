@@ -11,9 +11,9 @@ import type { Reconciler } from "../../../cosi/engine/reconciler.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { peekResource, putResource, removeResource, type StateView } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { planAssignment } from "./assignment_plan.ts";
 
 /** A wait ends with a change to another resource, such as a larger pool or a released address. */

@@ -19,15 +19,17 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { variableSourceProblem } from "../../../resources/config/assignment_rules.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   currentAssignment,
   MachineAssignment,
   membershipOf,
 } from "../../../resources/config/machine_assignment.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import {
   ANNOTATION_ADDRESS_POOL as POOL,
   ANNOTATION_HOSTNAME_PATTERN as PATTERN,
@@ -37,7 +39,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { planAssignment } from "./assignment_plan.ts";
 

@@ -4,7 +4,7 @@
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import type { InstallImageSource } from "../install/install_image.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "./config_plan.ts";
 

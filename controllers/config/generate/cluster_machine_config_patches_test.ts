@@ -3,8 +3,8 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { fakeResource, type MetadataInit, startHarness } from "../../../cosi/testing.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,

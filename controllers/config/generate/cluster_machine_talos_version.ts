@@ -8,8 +8,8 @@ import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
+import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 
 const INPUTS = {
   schematic: one(SchematicConfiguration),

@@ -7,25 +7,29 @@ import { derived, type FactsOf, one, parent, quiet, siblings } from "../../../co
 import type { Resource } from "../../../cosi/resource.ts";
 import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { usesEmbeddedDiscovery } from "../../../resources/cluster/embedded_discovery.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigRollback, effectivePatches } from "../../../resources/config/config_rollback.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 import { pinnedCredentials } from "../install/factory_credentials.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";

@@ -6,16 +6,18 @@ import { notStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { ANNOTATION_IMAGE_SOURCES, ANNOTATION_SECRETS } from "../../../resources/labels.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 import type { ConfigFacts } from "./config_inputs.ts";

@@ -19,9 +19,8 @@ import {
   LABEL_SYSTEM_PATCH,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { ConfigPatchRequest } from "../../../resources/provider/config_patch_request.ts";
+import { ConfigPatchRequest, MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 

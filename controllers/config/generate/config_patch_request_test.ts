@@ -9,10 +9,9 @@ import {
   LABEL_MACHINE_REQUEST,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { ConfigPatchRequest } from "../../../resources/provider/config_patch_request.ts";
+import { ConfigPatchRequest, MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { configPatchRequestController } from "./config_patch_request.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 

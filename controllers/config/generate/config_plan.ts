@@ -22,7 +22,7 @@ import { usesEmbeddedDiscovery } from "../../../resources/cluster/embedded_disco
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { addressOf, type ClusterAddress } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { selectSecrets } from "../../../resources/config/config_secret.ts";
 import { currentAssignment } from "../../../resources/config/machine_assignment.ts";

@@ -4,12 +4,14 @@ import { match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { bundleToJson } from "../../../talos/config/secrets/bundle.ts";
 import { storedPair } from "../../rotation/steps.ts";
 import { hashUserInputs } from "./config_inputs.ts";

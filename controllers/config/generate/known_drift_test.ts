@@ -12,8 +12,10 @@ import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { readConfigRisks } from "../../risk/config/machine_facts.ts";
 import { findRiskHold } from "../../risk/risk.ts";

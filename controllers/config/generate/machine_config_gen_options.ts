@@ -10,11 +10,11 @@ import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type FactsOf, one } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
+import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { RUNS_SIGNED_IMAGE } from "../image/running_image.ts";
 
 const INPUTS = {

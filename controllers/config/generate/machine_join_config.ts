@@ -11,11 +11,12 @@ import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { every, type FactsOf, first, one } from "../../../cosi/inputs.ts";
 import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
-import { GRPCTunnelConfig } from "../../../resources/link/grpc_tunnel_config.ts";
-import { JoinTokenUsage } from "../../../resources/link/join_token_usage.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { DefaultJoinToken, JoinTokenUsage } from "../../../resources/link/join_token.ts";
+import {
+  GRPCTunnelConfig,
+  MachineJoinConfig,
+  SiderolinkAPIConfig,
+} from "../../../resources/link/join_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";

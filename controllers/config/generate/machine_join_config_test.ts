@@ -2,10 +2,12 @@
 
 import { match, strictEqual } from "node:assert/strict";
 import { fakeResource, startHarness } from "../../../cosi/testing.ts";
-import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
-import { GRPCTunnelConfig } from "../../../resources/link/grpc_tunnel_config.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
+import {
+  GRPCTunnelConfig,
+  MachineJoinConfig,
+  SiderolinkAPIConfig,
+} from "../../../resources/link/join_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { machineJoinConfigController, planMachineJoinConfig } from "./machine_join_config.ts";
 

@@ -4,7 +4,7 @@
 
 import { formatError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import type { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import type { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 
 /**
  * Bisects the list of patches for the patch that introduces `error`.

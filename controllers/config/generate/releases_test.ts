@@ -3,7 +3,7 @@
 import { doesNotMatch, equal, match } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { generateMember, textOf } from "./testing_member.ts";
 

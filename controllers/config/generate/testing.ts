@@ -4,18 +4,22 @@
 
 import { fakeResource } from "../../../cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import {
+  ClusterMachineConfigPatch,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { ANNOTATION_SECRETS, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { patchesFor } from "../../../talos/config/adoption/patches.ts";
 import type { AdoptionPlan, PlannedMachine } from "../../../talos/config/adoption/plan.ts";
 import { JOIN } from "../../../talos/config/adoption/testing.ts";

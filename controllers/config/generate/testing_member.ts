@@ -6,18 +6,22 @@ import { ok } from "node:assert/strict";
 import type { Resource } from "../../../cosi/resource.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";

@@ -26,8 +26,8 @@ import {
 import type { Resource } from "../../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
-import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
+import { KMSStatus } from "../../../resources/encryption/kms.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { EncryptionReason } from "../../../resources/reasons/encryption.ts";
 import type { TalosApi } from "../../../talos/api.ts";

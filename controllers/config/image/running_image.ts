@@ -4,7 +4,7 @@
 
 import { derived, first, type Found, many, quiet } from "../../../cosi/inputs.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_ARCH, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import {
   TalosExtensionStatus,

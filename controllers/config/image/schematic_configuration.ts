@@ -17,21 +17,23 @@ import { type Plan, wait } from "../../../cosi/plan.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
-import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import {
+  ClusterMachineTalosVersion,
+  OfferedTalosVersion,
+} from "../../../resources/talos/talos_version.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
-import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
+import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { InstallerTemplate } from "../../../lang/distribution.ts";
 import { talosMinor } from "../../../lang/version.ts";

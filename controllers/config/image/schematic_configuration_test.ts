@@ -4,9 +4,9 @@ import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/s
 import { CodedError } from "../../../base/errors.ts";
 import { fakeResource, type Harness, startHarness } from "../../../cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   ANNOTATION_IMPORT_IN_PROGRESS,
@@ -15,13 +15,15 @@ import {
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
 } from "../../../resources/labels.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosExtensionStatus, TalosVersion } from "../../../resources/talos_cache/runtime.ts";
-import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";
+import {
+  ExtensionsConfiguration,
+  SchematicConfiguration,
+} from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
 import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
 import type { SchematicPort } from "./schematic_change.ts";
 import {

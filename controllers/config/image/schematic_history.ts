@@ -4,7 +4,7 @@
 
 import type { Found } from "../../../cosi/inputs.ts";
 import type { EarlierSchematic } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
+import type { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 
 /** The original schematic, and later ones with their settings, latest first. */
 export interface SchematicHistory {

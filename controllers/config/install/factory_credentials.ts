@@ -4,7 +4,7 @@
 
 import { derived, follow, type Found, type Input } from "../../../cosi/inputs.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
-import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { factorySecretId, SiteSecret } from "../../../resources/site/site.ts";
 import type { SecretValue } from "../../../talos/config/secret_values.ts";

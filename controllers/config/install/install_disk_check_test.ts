@@ -4,7 +4,7 @@ import { rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
+import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

@@ -8,8 +8,8 @@
  */
 
 import { type FactsOf, one } from "../../../cosi/inputs.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
+import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
 import type { WantedDisk } from "./install_disk.ts";
 import { patchedDiskSelector } from "./patched_disk_selector.ts";

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { MachineStatusSpec_HardwareStatus_BlockDeviceSchema as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
-import { isPhysicalDisk } from "../../../resources/machine/physical_disk.ts";
+import { isPhysicalDisk } from "../../../resources/machine/machine.ts";
 import { checkDisks } from "./install_disk.ts";
 
 Deno.test("an encrypted volume and a CD drive are neither install disks nor storage", () => {

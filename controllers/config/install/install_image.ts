@@ -6,10 +6,10 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { InstallerFields, InstallerTemplate } from "../../../lang/distribution.ts";
 import { installerTemplateOf } from "../../../lang/template/installer.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
-import type { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import type { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { type Contract, parseContract, since } from "../../../talos/config/contract.ts";
 
 /** The ID of the default schematic, which has no extensions and no kernel arguments. */

@@ -2,8 +2,8 @@
 
 import { strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import type { InstallerFields } from "../../../lang/distribution.ts";
 import { imageOfMachine, installImage } from "./install_image.ts";

@@ -6,9 +6,9 @@ import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
 import { testReason } from "../../../cosi/testing_reason.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { MachineInstallation } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { type GateFacts, planInstalled } from "./installation_gate.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

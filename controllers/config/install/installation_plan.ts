@@ -22,10 +22,12 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { MachineInstallationSpecSchema } from "../../../proto/gen/batuta/installation_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import type { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import type { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
-import type { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import type {
+  MachineInstallation,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
+import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";

@@ -7,10 +7,12 @@ import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import {
+  MachineInstallation,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { type InstallationFacts, planMachineInstallation } from "./installation_plan.ts";
 

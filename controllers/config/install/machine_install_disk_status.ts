@@ -10,8 +10,8 @@ import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { checkDisks, chooseInstallDisk, type InstallDiskChoice } from "./install_disk.ts";
 import { chosenBy, DISK_SELECTION_INPUTS, type DiskSelections } from "./install_disk_selection.ts";
 

@@ -4,9 +4,9 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { fakeResource } from "../../../cosi/testing.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
+import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { planMachineInstallDiskStatus } from "./machine_install_disk_status.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

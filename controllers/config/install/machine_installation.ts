@@ -13,16 +13,20 @@ import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { derived, group, one, outside, parent, readInputs } from "../../../cosi/inputs.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_LAST_FAILURE, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
+import {
+  MachineInstallation,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machine/written_node_token.ts";
-import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
+import { MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import {
   createInstallCheck,

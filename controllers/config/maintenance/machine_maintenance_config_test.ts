@@ -4,7 +4,7 @@ import { doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../../cosi/testing.ts";
 import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { formatSources } from "../../../resources/cluster/image_sources.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -19,7 +19,7 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus, TalosVersion } from "../../../resources/talos_cache/runtime.ts";
 import { factorySecretId, SiteSecret } from "../../../resources/site/site.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import { machineMaintenanceConfigController } from "./machine_maintenance_config.ts";
 

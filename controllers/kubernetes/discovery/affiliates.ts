@@ -30,11 +30,13 @@ import {
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterAffiliates } from "../../../resources/kubernetes/cluster_affiliates.ts";
-import { KubernetesSession } from "../../../resources/kubernetes/kubernetes_session.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import { ClusterAffiliates } from "../../../resources/kubernetes/discovery.ts";
+import { KubernetesSession } from "../../../resources/kubernetes/session.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import {

@@ -4,8 +4,10 @@
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import type { PlanMany } from "../../../cosi/plan.ts";
-import { ClusterAffiliates } from "../../../resources/kubernetes/cluster_affiliates.ts";
-import { DiscoveryAffiliateDeleteTask } from "../../../resources/kubernetes/discovery_affiliate_delete_task.ts";
+import {
+  ClusterAffiliates,
+  DiscoveryAffiliateDeleteTask,
+} from "../../../resources/kubernetes/discovery.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 export function affiliateDeleteTasksController(): Controller {

@@ -11,7 +11,7 @@ import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { SyncOptions } from "../../../kubernetes/manifests/sync.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { type Manifest, objectKey, readManifest } from "../../../lang/yaml/manifests.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONNECTED,

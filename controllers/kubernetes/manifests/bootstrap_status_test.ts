@@ -3,8 +3,8 @@
 import { strictEqual } from "node:assert/strict";
 import { systemClock } from "../../../base/clock.ts";
 import { startHarness } from "../../../cosi/testing.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
 import { bootstrapManifestStatusController } from "./bootstrap_status.ts";
 
 const [OLD, NEW] = ["1.35.0", "1.35.1"];

@@ -13,13 +13,13 @@ import {
   ClusterKubernetesManifestsStatusSpec_ManifestStatus_Phase as Phase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
 import {
+  ClusterKubernetesManifestsStatus,
   isDryRun,
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { failureOfGroup, isStatusOf } from "./group_progress.ts";
 

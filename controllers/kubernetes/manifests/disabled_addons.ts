@@ -6,7 +6,7 @@ import { codeOf } from "../../../base/errors.ts";
 import { many, type ReaderOf, unread } from "../../../cosi/inputs.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { valueAt } from "../../../kubernetes/objects.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
 import { appliedOf } from "../../risk/config/machine_facts.ts";

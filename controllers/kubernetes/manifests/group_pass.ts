@@ -45,7 +45,7 @@ import {
   isDryRun,
   type ManifestGroup,
   withoutPosition,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
 import { keysOf, keysWantedBy } from "../../risk/pruning.ts";
 import { differenceOf } from "./difference.ts";

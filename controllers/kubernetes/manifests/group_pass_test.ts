@@ -6,7 +6,7 @@ import { fakeResource } from "../../../cosi/testing.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_DRY_RUN, ANNOTATION_SECRETS } from "../../../resources/labels.ts";
 import { type GroupPorts, syncManifestGroup } from "./group_pass.ts";
 

@@ -7,10 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import { listedNames } from "../../../base/words.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import type { KubernetesManifestGroupStatusSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import {
-  isDryRun,
-  type ManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { isDryRun, type ManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
 
 /** A hash of the group, followed by the versions of its secrets. A change requires another sync. */

@@ -15,14 +15,14 @@ import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import {
   isDryRun,
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";

@@ -4,8 +4,10 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import {
+  KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
+} from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { planManifestGroup } from "./group_status.ts";
 

@@ -12,11 +12,11 @@
 import type { Resource } from "../../../cosi/resource.ts";
 import type { KubernetesManifestGroupStatusSpec_Item as Item } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
-import type { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import {
+  type KubernetesManifestGroupStatus,
   type ManifestGroup,
   withoutPosition,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 
 /** All manifest groups of a cluster and their statuses. */
 interface ClusterGroups {

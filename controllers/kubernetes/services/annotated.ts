@@ -6,7 +6,7 @@ import { defineCollector } from "../../../cosi/collector.ts";
 import type { Controller } from "../../../cosi/controller.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
-import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { KubernetesServices } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 

@@ -9,8 +9,7 @@
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { many, quiet } from "../../../cosi/inputs.ts";
 import type { Desired, PlanMany } from "../../../cosi/plan.ts";
-import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
-import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { ExposedService, KubernetesServices } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
 import { parseRequestedPorts, type RequestedPort } from "./requested_ports.ts";
 

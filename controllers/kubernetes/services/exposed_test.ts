@@ -2,8 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { startHarness } from "../../../cosi/testing.ts";
-import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
-import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { ExposedService, KubernetesServices } from "../../../resources/kubernetes/services.ts";
 import { exposedServicesController } from "./exposed.ts";
 
 function service(name: string, port: string, prefix: string) {

@@ -14,10 +14,12 @@ import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { type Manifest, parseManifests } from "../../../lang/yaml/manifests.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
-import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/cluster_workload_proxy_status.ts";
-import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
-import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
+import {
+  ClusterWorkloadProxyStatus,
+  ExposedService,
+  KubernetesServices,
+} from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";

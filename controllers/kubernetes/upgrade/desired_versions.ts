@@ -11,10 +11,7 @@ import {
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  desiredVersion,
-  KubernetesRollout,
-} from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { desiredVersion, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 

@@ -4,8 +4,7 @@
 
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import type { PlanMany } from "../../../cosi/plan.ts";
-import { ImagePullRequest } from "../../../resources/kubernetes/image_pull_request.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { ImagePullRequest, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 export function imagePullRequestController(): Controller {

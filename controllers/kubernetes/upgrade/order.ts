@@ -13,7 +13,7 @@ import { parseVersion } from "../../../lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import type { Member } from "./members.ts";
-import { desiredVersion } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { desiredVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { componentsOf } from "./desired_versions.ts";
 
 /** By how many minor versions a kubelet or kube-proxy may be behind an API server. */

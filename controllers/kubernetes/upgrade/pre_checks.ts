@@ -9,8 +9,8 @@ import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { versionOfImage } from "../../../lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   talosOf,
   whyNoKubernetesOn,
@@ -29,7 +29,7 @@ import type { Member } from "./members.ts";
 import { byVersion, MAX_LAG, minorOf } from "./order.ts";
 import { REMOVALS } from "./removals.ts";
 import { REMOVED_FEATURE_GATES } from "./removed_feature_gates.ts";
-import { desiredVersion } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { desiredVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { componentsOf } from "./desired_versions.ts";
 
 /** The inputs of the checks. */

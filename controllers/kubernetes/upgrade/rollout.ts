@@ -22,29 +22,23 @@ import {
   KubernetesRolloutSpec_PreparationSchema as PreparationSchema,
   KubernetesRolloutSpecSchema as RolloutSchema,
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import {
-  EtcdRecoveryStatus,
-  recoveryLockOf,
-} from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ImagePullRequest } from "../../../resources/kubernetes/image_pull_request.ts";
-import { ImagePullStatus } from "../../../resources/kubernetes/image_pull_status.ts";
 import {
   desiredVersion,
+  ImagePullRequest,
+  ImagePullStatus,
   KubernetesRollout,
-} from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+} from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
-import {
-  isTalosUpgrading,
-  TalosUpgradeStatus,
-} from "../../../resources/talos/talos_upgrade_status.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
+import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import {
   createHealthGate,
   type HealthGate,

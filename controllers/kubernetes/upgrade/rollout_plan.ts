@@ -26,7 +26,7 @@ import {
   componentsOfStep,
   desiredVersion,
   hasBegun,
-} from "../../../resources/kubernetes/kubernetes_rollout.ts";
+} from "../../../resources/kubernetes/upgrade.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import { describeFindings } from "../../health/checks.ts";

@@ -14,9 +14,11 @@ import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
 import type { ManifestStep } from "../../../resources/kubernetes/manifest_step.ts";
 import {
   ANNOTATION_MANIFEST_STEP,

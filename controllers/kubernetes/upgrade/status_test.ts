@@ -4,9 +4,11 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../../cosi/testing.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeManifestStatus as Manifests } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesUpgradeManifestStatus as Manifests } from "../../../resources/kubernetes/manifests.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { ANNOTATION_OUT_OF_SYNC } from "../../../resources/labels.ts";
 import { kubernetesUpgradeStatusController } from "./status.ts";

@@ -7,14 +7,11 @@ import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../../proto/gen/omni/specs_pb.ts";
-import { backupOverdueMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
-import {
-  EtcdRecoveryStatus,
-  isRecovering,
-} from "../../../resources/backup/etcd_recovery_status.ts";
+import { backupOverdueMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { clusterStateOf } from "../../../resources/cluster/cluster_state.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { AutoRevertStatus } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import type { Finding } from "../findings.ts";

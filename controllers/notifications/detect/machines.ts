@@ -9,17 +9,16 @@ import { listResources, peekResource, type StateView } from "../../../cosi/typed
 import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../../proto/gen/talos/machine_pb.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
+import { Machine, MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
 import {
   BOOT_TIMEOUT_MS,
   type MachineCondition,
 } from "../../../resources/machine/machine_state.ts";
-import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";

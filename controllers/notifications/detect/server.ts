@@ -12,11 +12,11 @@ import {
 } from "../../../resources/backup/server_backup.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import type { Finding } from "../findings.ts";
 import { describeLastBackup, timeOf } from "./clusters.ts";
 import { type ScanFacts, withLogLine, withNames } from "./machines.ts";

@@ -14,12 +14,12 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { describeVersions } from "../../../resources/staged_upgrades/summary.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { type Alert, type Finding, fingerprintOf } from "../findings.ts";
 import { aboutCluster } from "./clusters.ts";
 import { type ScanFacts, withNames } from "./machines.ts";

@@ -5,7 +5,7 @@
 import { listedNames } from "../../../base/words.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { ConfigDrift, ConfigOrigin } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";

@@ -3,12 +3,12 @@
 /** Reads what the risk check must know about a machine's Node and addresses. @module */
 
 import { type Labelled, lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { type Naming, nodeNameOf } from "./node_name.ts";
 
 /** What a machine has reported. */

@@ -5,10 +5,10 @@
 import type { Labelled } from "../../../cosi/inputs.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { ConfigDocument } from "../../../talos/config/documents.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";

@@ -10,7 +10,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Resource } from "../../../cosi/resource.ts";
 import { type MachineVolume, MachineVolumeSchema } from "../../../proto/gen/batuta/risk_pb.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { SYSTEM_VOLUMES } from "../../../talos/config/encryption.ts";
 import type { ReportedVolume } from "../../../talos/volumes.ts";
 import { findLastChange } from "../../config/apply/last_change.ts";

@@ -8,7 +8,7 @@ import type { Logger } from "../../../base/log.ts";
 import { backoffMs, noJitter } from "../../../base/retry.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../../cosi/typed.ts";
-import { AcmeCertificate } from "../../../resources/system/acme_certificate.ts";
+import { AcmeCertificate } from "../../../resources/system/server.ts";
 import { checkTlsServer } from "../../../rpc/stream/tls.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { unlessDiskRefuses } from "../../../base/disk.ts";

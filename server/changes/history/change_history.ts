@@ -13,7 +13,7 @@ import { earliestMs, latestMs, type TimeSource } from "../../../base/clock.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, putResource, removeResource } from "../../../cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
-import { ChangePage } from "../../../resources/system/change_page.ts";
+import { ChangePage } from "../../../resources/system/server.ts";
 
 /**
  * Changes in the history of a cluster. The oldest changes of a quota are removed first.

@@ -19,8 +19,10 @@ import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
-import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../../resources/notifications/notifications.ts";
 
 /** The types that only Admins may read although they have no credentials. */
 const KEPT_ADMIN_TYPES: readonly ResourceType[] = [

@@ -14,7 +14,7 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { bundleOfSecrets } from "../../../talos/config/secrets/bundle.ts";
 import { machineAt } from "../../join/machine_at.ts";

@@ -6,7 +6,7 @@ import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { putResource, removeResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_ADDRESS } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { parseContract } from "../../../talos/config/contract.ts";

@@ -10,8 +10,10 @@ import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { encryptedVolumes, isServerKey } from "../../../talos/config/encryption.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";

@@ -3,7 +3,7 @@
 import { strictEqual } from "node:assert/strict";
 import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { usesKms } from "./dependents.ts";
 
 /** A machine that runs a configuration, and whose generated one has no KMS key. */

@@ -7,7 +7,7 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { hasEncryptedDisks } from "../../join/registered_machine.ts";
 import { clustersNeedingKms, usesKms } from "./dependents.ts";

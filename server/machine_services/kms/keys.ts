@@ -11,10 +11,8 @@
 
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { createResource, listResources, peekResource, putResource } from "../../../cosi/typed.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
-import { ClusterDiskKey } from "../../../resources/encryption/cluster_disk_key.ts";
-import { DeletedDiskKey } from "../../../resources/encryption/deleted_disk_key.ts";
-import { KMSRootKey } from "../../../resources/encryption/kms_root_key.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterDiskKey, DeletedDiskKey, KMSRootKey } from "../../../resources/encryption/kms.ts";
 import { type ClusterKey, deriveClusterKey } from "../../../resources/encryption/sealed_key.ts";
 
 const ROOT_ID = "root";

@@ -20,7 +20,7 @@ import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { KMSService, type Request } from "../../../proto/gen/kms/kms_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { KMSRefusal } from "../../../resources/encryption/kms_refusal.ts";
+import { KMSRefusal } from "../../../resources/encryption/kms.ts";
 import {
   type ClusterKey,
   MAX_DISK_KEY_BYTES,

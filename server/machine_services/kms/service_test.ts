@@ -6,12 +6,10 @@ import { peekResource, putResource, removeResource } from "../../../cosi/typed.t
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
-import { ClusterDiskKey } from "../../../resources/encryption/cluster_disk_key.ts";
-import { KMSRefusal } from "../../../resources/encryption/kms_refusal.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterDiskKey, KMSRefusal } from "../../../resources/encryption/kms.ts";
 import { parseRecoveryKeys, seal } from "../../../resources/encryption/sealed_key.ts";
-import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
+import { MachineReadmission, MachineRevocation } from "../../../resources/link/admission.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { outcomeOf, startAuthTestServer } from "../../api/testing_auth_server.ts";

@@ -10,7 +10,7 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import { KMSService } from "../../../proto/gen/kms/kms_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterDiskKey } from "../../../resources/encryption/cluster_disk_key.ts";
+import { ClusterDiskKey } from "../../../resources/encryption/kms.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_ADDRESS } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";

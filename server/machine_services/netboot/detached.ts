@@ -6,9 +6,9 @@ import type { State } from "../../../cosi/state/state.ts";
 import { createResource, findResource } from "../../../cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { DetachedMachine } from "../../../resources/link/detached_machine.ts";
+import { DetachedMachine } from "../../../resources/link/link.ts";
 
 /** Call it before a machine's Link is deleted. It records nothing unless its cluster is detached. */
 export async function rememberIfDetached(state: State, id: string): Promise<void> {

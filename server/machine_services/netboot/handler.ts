@@ -9,9 +9,8 @@ import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { Handler, Reply } from "../../../registry/http.ts";
 import { ANNOTATION_READMIT_FROM_DISK } from "../../../resources/labels.ts";
-import { DetachedMachine } from "../../../resources/link/detached_machine.ts";
-import { Link } from "../../../resources/link/link.ts";
-import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
+import { DetachedMachine, Link } from "../../../resources/link/link.ts";
+import { MachineReadmission } from "../../../resources/link/admission.ts";
 import { SCRIPT_PATH } from "../../config/netboot_section.ts";
 import {
   hasReadmission,

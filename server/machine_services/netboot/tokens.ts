@@ -26,10 +26,8 @@ import {
   ANNOTATION_MAX_USES,
   LABEL_NETBOOT_MACHINE,
 } from "../../../resources/labels.ts";
-import { IssuedJoinToken } from "../../../resources/link/issued_join_token.ts";
-import { JoinToken } from "../../../resources/link/join_token.ts";
+import { IssuedJoinToken, JoinToken, JoinTokenUse } from "../../../resources/link/join_token.ts";
 import { expiryMs, tokenFingerprint } from "../../../resources/link/join_token_terms.ts";
-import { JoinTokenUse } from "../../../resources/link/join_token_use.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { encodeToken } from "../../seed/tokens.ts";
 

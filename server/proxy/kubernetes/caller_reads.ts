@@ -12,7 +12,7 @@ import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { failureOf } from "../../../kubernetes/api_errors.ts";
 import { type KubernetesCaller, SLOW_CALL_MS } from "../../../kubernetes/caller.ts";
 import { parseTree, type Tree } from "../../../kubernetes/objects.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import type { CallContext } from "../../../rpc/grpc/service.ts";
 import { readText } from "../../../rpc/http1/client.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

@@ -6,12 +6,10 @@ import { nextTick } from "../../../base/tick.ts";
 import { startHarness } from "../../../cosi/testing.ts";
 import { createResource, removeResource } from "../../../cosi/typed.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
-import { Identity } from "../../../resources/auth/identity.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { Identity, PublicKey, User } from "../../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";
-import { User } from "../../../resources/auth/user.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
-import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
+import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
 import { decideTokens, Decisions } from "./decisions.ts";
 import { type Invalidation, startInvalidation } from "./invalidation.ts";
 

@@ -4,12 +4,10 @@
 
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
-import { Identity } from "../../../resources/auth/identity.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { Identity, PublicKey, User } from "../../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";
-import { User } from "../../../resources/auth/user.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
-import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
+import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
 import { type Decided, LEASE_MS } from "./decisions.ts";
 
 /** Any decision may depend on these. */

@@ -14,7 +14,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { Secret } from "../../../base/redact.ts";
 import { sh } from "../../../base/shell.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { type Channel, createChannel } from "../../../rpc/channel.ts";

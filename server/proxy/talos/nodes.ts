@@ -12,17 +12,18 @@ import { findNearest } from "../../../base/nearest.ts";
 import { listedNames } from "../../../base/words.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { namesOfMachine, plainName } from "../../../resources/machine/machine_names.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { Metadata } from "../../../rpc/grpc/metadata.ts";
 
 /** A machine that a call goes to. */

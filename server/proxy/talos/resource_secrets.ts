@@ -23,7 +23,7 @@ import { LayerSchema } from "../../../proto/gen/talos/resource/extensions_pb.ts"
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
 import { KernelCmdlineSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { refOf } from "../../../cosi/resource.ts";
-import { ResourceDefinition } from "../../../resources/system/resource_definition.ts";
+import { ResourceDefinition } from "../../../resources/system/meta.ts";
 import { type CallOptions, type Channel, createClient } from "../../../rpc/client.ts";
 import { decodeMessage, encodeMessage } from "../../../rpc/grpc/service.ts";
 

@@ -24,7 +24,7 @@ import { auditSignIn, type SignInContext } from "../../../access/sign_in/site.ts
 import { hashOf, newToken, Tickets } from "../../../access/sign_in/tickets.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { listResources } from "../../../cosi/typed.ts";
-import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
+import { ExposedService } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
 import type { Caller } from "../../../rpc/grpc/caller.ts";
 import type { HttpReply, HttpRequest } from "../../../rpc/http1/routes.ts";

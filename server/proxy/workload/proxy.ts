@@ -14,7 +14,7 @@ import { CodedError, codeOf, type ErrorCode, formatError } from "../../../base/e
 import type { Logger } from "../../../base/log.ts";
 import { listResources, type StateView } from "../../../cosi/typed.ts";
 import type { KubernetesDialer } from "../../../kubernetes/caller.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { Metadata } from "../../../rpc/grpc/metadata.ts";
 import {

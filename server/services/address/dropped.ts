@@ -4,9 +4,8 @@
 
 import type { Logger } from "../../../base/log.ts";
 import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
-import type { StateView } from "../../../cosi/typed.ts";
-import { listResources } from "../../../cosi/typed.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
 
 const NAMES_SHOWN = 10;

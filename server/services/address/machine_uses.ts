@@ -6,7 +6,7 @@ import { Slicer } from "../../../base/slicer.ts";
 import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { formatMachineApiUrl } from "../../../lang/config/address.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
   ANNOTATION_JOINED_AT,
   LABEL_CACHED_MACHINE,
@@ -14,7 +14,7 @@ import {
   LABEL_MACHINE_REQUEST_SET,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosKernelCmdline } from "../../../resources/talos_cache/runtime.ts";
 import { stringsOf } from "../../../talos/config/adoption/findings.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";

@@ -16,15 +16,14 @@ import { periodic, type Reconciler } from "../../../cosi/engine/reconciler.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
-import { DeletedCluster } from "../../../resources/backup/deleted_cluster.ts";
-import { EtcdBackupKey } from "../../../resources/backup/etcd_backup_key.ts";
+import { DeletedCluster, EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
 import {
   EtcdBackupS3Config,
+  NO_STORE,
   S3_CONFIG_ID,
-} from "../../../resources/backup/etcd_backup_s3_config.ts";
-import { NO_STORE } from "../../../resources/backup/etcd_backup_store_status.ts";
+} from "../../../resources/backup/backup_store.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
 
 export interface DeletedClustersOptions {

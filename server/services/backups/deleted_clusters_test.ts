@@ -8,11 +8,12 @@ import { createWrongClock } from "../../../base/testing_wrong_clock.ts";
 import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
-import { DeletedCluster } from "../../../resources/backup/deleted_cluster.ts";
-import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backup_encryption.ts";
-import { EtcdBackupKey } from "../../../resources/backup/etcd_backup_key.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import {
+  DeletedCluster,
+  EtcdBackupEncryption,
+  EtcdBackupKey,
+} from "../../../resources/backup/etcd_backups.ts";
+import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { updateDeletedClusters } from "./deleted_clusters.ts";
 import { withRetainedKeys } from "./retained_keys.ts";
 

@@ -11,10 +11,8 @@
 import type { FindArchive } from "../../../backups/archive.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
-import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backup_encryption.ts";
-import { EtcdBackupKey } from "../../../resources/backup/etcd_backup_key.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { EtcdBackupEncryption, EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
+import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 
 async function retainKey(state: StateCore, cluster: string): Promise<void> {
   const id = peekResource(state, ClusterUUID, cluster)?.spec.uuid;

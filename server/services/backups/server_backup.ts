@@ -21,7 +21,7 @@ import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, type StateView } from "../../../cosi/typed.ts";
 import { ServerBackupPart_FileSchema } from "../../../proto/gen/batuta/durability_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { Config as ServerIdentity } from "../../../resources/link/config.ts";
+import { Config as ServerIdentity } from "../../../resources/link/join_config.ts";
 import { apiHostOf } from "../../config/api_url.ts";
 import { hostFilesOf } from "../../config/host_files.ts";
 import type { Config } from "../../config/parse_config.ts";

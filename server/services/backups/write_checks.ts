@@ -14,9 +14,9 @@ import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import { listResources, peekResource, removeResource } from "../../../cosi/typed.ts";
-import { EtcdBackupS3Config } from "../../../resources/backup/etcd_backup_s3_config.ts";
+import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
+import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 

@@ -9,10 +9,7 @@ import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { draftOf, newMetadata } from "../../../cosi/typed.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
-import {
-  EtcdBackupS3Config,
-  S3_CONFIG_ID,
-} from "../../../resources/backup/etcd_backup_s3_config.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
 import { Metadata } from "../../../rpc/grpc/metadata.ts";

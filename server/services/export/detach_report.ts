@@ -5,12 +5,9 @@
 import { sh } from "../../../base/shell.ts";
 import type { Metadata, Resource } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
-import {
-  backupIntervalMs,
-  EtcdBackupStatus,
-} from "../../../resources/backup/etcd_backup_status.ts";
+import { backupIntervalMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
+import { ClusterMove } from "../../../resources/cluster/handover.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   detachConfig,

@@ -11,9 +11,11 @@ import { listResources, peekResource, type StateView } from "../../../cosi/typed
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
 import {
   ANNOTATION_IMPORT_IN_PROGRESS,

@@ -5,10 +5,12 @@
 import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+} from "../../../resources/config/machine_config.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosExtensionStatus } from "../../../resources/talos_cache/runtime.ts";
 import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 

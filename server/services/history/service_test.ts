@@ -10,7 +10,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { grant, startAuthTestServer, type TestClient } from "../../api/testing_auth_server.ts";
 import { systemClock } from "../../../base/clock.ts";

@@ -26,13 +26,15 @@ import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { showText } from "../../../lang/yaml/shown.ts";
 import { showKeys, showLastActive } from "../../../resources/auth/activity.ts";
-import { Identity } from "../../../resources/auth/identity.ts";
-import { IdentityLastActive } from "../../../resources/auth/identity_last_active.ts";
+import {
+  Identity,
+  IdentityLastActive,
+  LABEL_USER_ID,
+  PublicKey,
+  PublicKeyLastActive,
+} from "../../../resources/auth/accounts.ts";
 import { identityOf, kindOf, localPartOf, nameOf } from "../../../resources/auth/names.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
-import { PublicKeyLastActive } from "../../../resources/auth/public_key_last_active.ts";
 import { parseRole, type Role } from "../../../resources/auth/roles.ts";
-import { LABEL_USER_ID } from "../../../resources/auth/user.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import type { Caller } from "../../../rpc/grpc/caller.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

@@ -19,8 +19,8 @@ import { draftOf, listResources, newMetadata, peekResource } from "../../../cosi
 import { secureRandom } from "../../../link/addresses.ts";
 import { JoinTokenSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
-import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { NodeUniqueToken } from "../../../resources/link/link.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
 import { type JoinConfig, makeJoinConfig } from "../../../talos/config/join_config.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

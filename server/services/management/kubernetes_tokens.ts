@@ -10,7 +10,7 @@ import {
   type KubernetesTokenSpec,
 } from "../../../proto/gen/batuta/kubernetes_pb.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
-import { KubernetesToken } from "../../../resources/kubernetes/kubernetes_token.ts";
+import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
 import type { Caller } from "../../../rpc/grpc/caller.ts";
 import { implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

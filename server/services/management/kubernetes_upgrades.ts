@@ -34,7 +34,7 @@ import {
 } from "../../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigSecret, valuesOf } from "../../../resources/config/config_secret.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";

@@ -24,9 +24,7 @@ import {
   SchematicBootloader,
 } from "../../../proto/gen/omni/management_pb.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
-import { InstallationMedia } from "../../../resources/media/installation_media.ts";
-import { Quirks } from "../../../resources/media/quirks.ts";
-import { SBCConfig } from "../../../resources/media/sbc_config.ts";
+import { InstallationMedia, Quirks, SBCConfig } from "../../../resources/media/media.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ManagementHandlers } from "../../api/management.ts";

@@ -16,23 +16,21 @@ import {
   PinnedSettingsSchema,
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { DEFINITION } from "../../../resources/cluster/move_rules.ts";
 import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
-import { Link } from "../../../resources/link/link.ts";
-import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { Link, NodeUniqueToken } from "../../../resources/link/link.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import {
   ClusterSite,

@@ -29,19 +29,19 @@ import {
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMove } from "../../../resources/cluster/handover.ts";
+import { ImportedClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMPORT_IN_PROGRESS,
+  LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { guardedAnnotations } from "../../api/cluster_lock.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 const DETACHING = { [ANNOTATION_CLUSTER_LOCKED]: "", [ANNOTATION_CLUSTER_DETACH]: "" };
 

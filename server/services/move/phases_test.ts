@@ -5,7 +5,7 @@ import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { AdvanceMoveRequest_Step as Step } from "../../../proto/gen/batuta/move_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
+import { ClusterMove } from "../../../resources/cluster/handover.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { advanceMove, beginMove } from "./phases.ts";
 import { IN_CLUSTER, MOVE, serverWithCluster } from "./testing.ts";

@@ -16,22 +16,22 @@ import {
 import type { MovedCluster } from "../../../proto/gen/batuta/move_pb.ts";
 import { adoptionTokenName } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
+import {
+  ClusterSecret,
+  ImportedClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigSecret, secretNameOf } from "../../../resources/config/config_secret.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_FOR_MACHINES,
   ANNOTATION_IMPORT_IN_PROGRESS,
 } from "../../../resources/labels.ts";
-import { JoinToken } from "../../../resources/link/join_token.ts";
+import { JoinToken, JoinTokenUsage } from "../../../resources/link/join_token.ts";
 import { limitsOf, whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
-import { JoinTokenUsage } from "../../../resources/link/join_token_usage.ts";
-import { Link } from "../../../resources/link/link.ts";
-import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
+import { Link, NodeUniqueToken } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { guardedAnnotations } from "../../api/cluster_lock.ts";

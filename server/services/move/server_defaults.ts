@@ -10,7 +10,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isSameSources, sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 
 /** The configuration keys that protect a cluster, or would if the server had it. */
 export function safeguardsOf(state: StateView, name: string): string[] {

@@ -19,11 +19,11 @@ import {
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMove } from "../../../resources/cluster/cluster_move.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterMove } from "../../../resources/cluster/handover.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import type { Caller } from "../../../rpc/grpc/caller.ts";
 import { implementService, type Service } from "../../../rpc/grpc/service.ts";

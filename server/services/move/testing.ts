@@ -12,21 +12,24 @@ import {
   ClusterMoveSpecSchema,
 } from "../../../proto/gen/batuta/move_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterStatus,
+} from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 

@@ -31,9 +31,9 @@ import {
   ANNOTATION_VERSION_CONTRACT,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { MOVED_REVISION_PREFIX, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { hashOfSiteSecret, MOVED_TYPES } from "./contents.ts";
 
 /** A resource as this server stores it. */

@@ -16,15 +16,14 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as MachineStage } from "../../../proto/gen/talos/machine_pb.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_MANIFEST_STEP } from "../../../resources/labels.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
+import { Machine, MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import {
@@ -37,7 +36,7 @@ import {
   LABEL_ITEM_ID,
   LABEL_OPEN_WAIT,
 } from "../../../resources/system/controller_wait.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MINUTE, type Settings, TestSite } from "./testing.ts";
 

@@ -14,9 +14,11 @@ import {
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
 import { definitionOf, urgencyOf } from "../../../resources/notifications/events.ts";
-import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../../resources/notifications/notification_target_status.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../../resources/notifications/notifications.ts";
 import { activeSilences, settingsOf, urlOf } from "../../../resources/notifications/settings.ts";
 
 const MAX_PROBLEMS = 200;

@@ -8,16 +8,16 @@ import { seeds } from "../../../base/testing_seed.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, removeResource } from "../../../cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { NotificationAlert } from "../../../resources/notifications/notification_alert.ts";
-import { NotificationMessage } from "../../../resources/notifications/notification_message.ts";
 import {
+  NotificationAlert,
+  NotificationMessage,
   NotificationSilence,
   NotificationSilenceStatus,
-} from "../../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+  NotificationTarget,
+} from "../../../resources/notifications/notifications.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { alertOf } from "../../../controllers/notifications/findings.ts";
 import { MAX_MESSAGES, Outbox } from "../../../controllers/notifications/outbox.ts";

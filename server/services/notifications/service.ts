@@ -33,9 +33,11 @@ import {
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId, valueForCa } from "../../../resources/config/credentials.ts";
-import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../../resources/notifications/notification_target_status.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../../resources/notifications/notifications.ts";
 import {
   quoted,
   settingsOf,

@@ -24,18 +24,19 @@ import {
   ClusterStatusSpec_Phase as Phase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
   ANNOTATION_WAS_READY,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
-import { NotificationTargetStatus } from "../../../resources/notifications/notification_target_status.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
+import {
+  NotificationTarget,
+  NotificationTargetStatus,
+} from "../../../resources/notifications/notifications.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { putCredential } from "../../changes/credentials.ts";
 import { shareFleet } from "../../view/fleet/table.ts";
 import { createScan } from "../../../controllers/notifications/detect/scan.ts";

@@ -6,7 +6,7 @@ import { describeFindings, mayServeApi, servesApi } from "../../../controllers/h
 import { createHealthGate } from "../../../controllers/health/gate.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { healthReaderOf } from "./health.ts";
 import type { Operation } from "./operation.ts";
 

@@ -12,7 +12,7 @@
 import { sh } from "../../../base/shell.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { Disk } from "../../../proto/gen/talos/storage_pb.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   isTaskActive,
   MaintenanceTask,

@@ -33,8 +33,7 @@ import { talosMinor } from "../../../lang/version.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_STATIC_MACHINE } from "../../../resources/labels.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import type { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, type MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   isTaskActive,
   MaintenanceTask,

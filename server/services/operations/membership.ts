@@ -10,7 +10,7 @@
 import { sh } from "../../../base/shell.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { draftOf, listResources, peekResource } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
@@ -22,14 +22,13 @@ import {
   LABEL_MACHINE_SET,
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { requestDataWipe, withdrawRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 
 type Node = Resource<typeof MachineSetNode>;

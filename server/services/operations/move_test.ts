@@ -4,9 +4,8 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import {
@@ -15,8 +14,7 @@ import {
   ANNOTATION_REPLACES,
   LABEL_MACHINE_REQUEST_SET,
 } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { CLUSTER, CONTROL_PLANE, MACHINE, SET, WORKER } from "../../api/testing_rules.ts";
 import { put } from "../../changes/testing.ts";
 import { startOperations } from "./testing_run.ts";

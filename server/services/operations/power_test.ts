@@ -7,11 +7,11 @@ import { refOf } from "../../../cosi/resource.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -20,7 +20,7 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";

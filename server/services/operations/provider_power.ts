@@ -11,8 +11,7 @@ import {
   InfraMachineConfigSpec_MachinePowerState as Power,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
-import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
+import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 
 /** Tells the provider to leave a shut-down machine off; otherwise it would power it on again. */
 export async function keepOff(state: StateCore, id: string): Promise<void> {

@@ -17,10 +17,11 @@ import {
   type StateView,
 } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -19,18 +19,20 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type RequestFields = Pick<

@@ -9,14 +9,15 @@ import { type SetMember, setMembersOf } from "../../../controllers/allocation/me
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { listResources, type StateView } from "../../../cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Inventory } from "../../../templates/free_machines.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { readerOf } from "../../view/preview/context.ts";
 

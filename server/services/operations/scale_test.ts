@@ -8,10 +8,11 @@ import { fakeResource } from "../../../cosi/testing.ts";
 import { ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
@@ -21,9 +22,9 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
-import { ClusterMachineRequestStatus } from "../../../resources/provider/cluster_machine_request_status.ts";
+import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { planScaling } from "./scale.ts";
 
 function describe({ operation, ref, resource }: Change): string {

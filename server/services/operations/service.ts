@@ -21,7 +21,7 @@ import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batut
 import { MaintenanceLifecycleRequest_Operation as LifecycleOperation } from "../../../proto/gen/omni/management_pb.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { ManagementHandlers } from "../../api/management.ts";

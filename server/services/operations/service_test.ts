@@ -5,8 +5,7 @@ import { systemClock } from "../../../base/clock.ts";
 import { draftOf, peekResource, putResource } from "../../../cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
@@ -16,7 +15,7 @@ import {
   LABEL_STATIC_MACHINE,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";

@@ -12,9 +12,9 @@ import { listUnavailable, markUnavailable } from "../../../controllers/etcd/mute
 import { type SurveyPort, trySurveyEtcd } from "../../../controllers/etcd/survey.ts";
 import { targetOf } from "../../../controllers/talos/target.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -22,7 +22,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import type { Operation } from "./operation.ts";
 import { AWAY_MS } from "../../../controllers/disruption/timers.ts";
 import type { Reason } from "../../../base/reason.ts";

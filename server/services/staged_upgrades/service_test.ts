@@ -6,16 +6,16 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_BACKUP_REQUEST,
   ANNOTATION_FROM_TEMPLATE,
@@ -29,8 +29,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { templateWarningOf } from "../../../resources/staged_upgrades/summary.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { grant, outcomeOf } from "../../api/testing_auth_server.ts";
 import { stagedUpgrades } from "../../migrations/staged_upgrades.ts";
 import { migrateWithKills } from "../../migrations/testing.ts";

@@ -13,7 +13,7 @@ import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";

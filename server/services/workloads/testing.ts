@@ -5,7 +5,7 @@
 import { putResource } from "../../../cosi/typed.ts";
 import { WorkloadService } from "../../../proto/gen/batuta/workloads_pb.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
 import type { CallerReadOptions } from "../../proxy/kubernetes/caller_reads.ts";

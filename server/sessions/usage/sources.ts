@@ -6,11 +6,13 @@ import { instantMs, type Metadata, refOf } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { OpenSessions } from "../../../talos/session.ts";
 import type { Member, UsageSources } from "./sampler.ts";
 

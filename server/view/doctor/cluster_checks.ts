@@ -12,13 +12,13 @@ import {
   backupIntervalMs,
   backupOverdueMs,
   EtcdBackupStatus,
-} from "../../../resources/backup/etcd_backup_status.ts";
+} from "../../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
 import { disruptionBudgetOf, isLimited } from "../../../resources/cluster/disruption_budget.ts";
 import { describeOwner, resourceOwnerOf } from "../../../resources/cluster/field_owner.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";

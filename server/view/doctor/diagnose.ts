@@ -6,11 +6,11 @@ import { create } from "@bufbuild/protobuf";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import { type Diagnosis, DiagnosisSchema } from "../../../proto/gen/batuta/view_pb.ts";
-import { EtcdBackupS3Config } from "../../../resources/backup/etcd_backup_s3_config.ts";
+import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { checkNextBoot } from "./boot_check.ts";
 import {

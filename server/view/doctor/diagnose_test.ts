@@ -6,7 +6,7 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { putResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";

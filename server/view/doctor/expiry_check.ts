@@ -5,12 +5,11 @@
 import { sh } from "../../../base/shell.ts";
 import { type Expiry, expiryFindings } from "../../../controllers/notifications/detect/server.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { PublicKey } from "../../../resources/auth/accounts.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../../resources/link/join_token.ts";
+import { DefaultJoinToken, JoinToken } from "../../../resources/link/join_token.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
-import { BackendStatus } from "../../../resources/system/backend_status.ts";
+import { BackendStatus } from "../../../resources/system/server.ts";
 import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
 
 const SERIOUS_MS = 7 * 86_400_000;

@@ -8,7 +8,7 @@ import { peekResource } from "../../../cosi/typed.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { BackendStatus } from "../../../resources/system/backend_status.ts";
+import { BackendStatus } from "../../../resources/system/server.ts";
 import { problemsOf } from "../explain/problems.ts";
 import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
 

@@ -5,12 +5,12 @@
 import { describeLastBackup } from "../../../controllers/notifications/detect/clusters.ts";
 import { instantMs } from "../../../cosi/resource.ts";
 import { listResources } from "../../../cosi/typed.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import {
   serverBackupOverdueMs,
   ServerBackupStatus,
 } from "../../../resources/backup/server_backup.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { RECOMMENDED_SETTINGS } from "../../../resources/system/recommended_settings.ts";

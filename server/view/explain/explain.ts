@@ -8,10 +8,11 @@ import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,
@@ -19,15 +20,14 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { Controller } from "../../../resources/system/controller.ts";
+import { Controller } from "../../../resources/system/meta.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import { machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";

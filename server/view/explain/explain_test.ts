@@ -9,25 +9,25 @@ import { type Metadata, type Ref, refOf, type ResourceType } from "../../../cosi
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { createReader, Explainer } from "./explain.ts";
 import { causesOf, problemsOf } from "./problems.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { Controller } from "../../../resources/system/controller.ts";
+import { Controller } from "../../../resources/system/meta.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { renderExplanation } from "./render.ts";

@@ -15,14 +15,13 @@ import type { Finding } from "./explanation.ts";
 import { writtenMs } from "../../../cosi/resource.ts";
 import { peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
-  EtcdRecoveryStatus,
-  isRecovering,
-} from "../../../resources/backup/etcd_recovery_status.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../../resources/cluster/cluster_endpoint.ts";
 import {
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,

@@ -14,8 +14,8 @@ import { appliesTo, settingsIn, settingsOfDiff } from "../../../controllers/inci
 import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";

@@ -9,20 +9,24 @@ import { createState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { putResource, removeResource, type StateView } from "../../../cosi/typed.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../../resources/cluster/cluster_endpoint.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import * as label from "../../../resources/labels.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { BackendStatus } from "../../../resources/system/backend_status.ts";
+import { BackendStatus } from "../../../resources/system/server.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,

@@ -5,7 +5,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import { inSlices, longLoops } from "../../../cosi/state/slices.ts";
 import { type FleetQuery, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { type Feed, type Subscription, UpdateThrottle } from "../subscription.ts";
 import { encodeBatch } from "./batch.ts";

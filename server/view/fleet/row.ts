@@ -14,10 +14,11 @@ import {
 import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
@@ -29,13 +30,12 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { listAddresses } from "../../../resources/machine/machine_names.ts";
 import { conditionOf, type MachineCondition } from "../../../resources/machine/machine_state.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import {
   MaintenanceTask,

@@ -11,12 +11,12 @@ import { refOf } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { listen } from "../subscription.ts";
 import { findTableRow, machinesOf, type Row, ROW_SOURCES } from "./row.ts";
 import { Suspects } from "./suspects.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 
 /** A subscriber of the table. */
 export interface Viewer {

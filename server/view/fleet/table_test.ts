@@ -14,9 +14,8 @@ import {
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
@@ -26,11 +25,10 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { generalMessage } from "../../../resources/machine/host_names.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { MaintenanceTask } from "../../../resources/machine/maintenance_task.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";

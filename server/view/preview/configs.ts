@@ -26,11 +26,13 @@ import { mappedOf, readInputs } from "../../../cosi/inputs.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+} from "../../../resources/config/machine_config.ts";
 import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import type { ManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import type { ManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { derive, readerOf } from "./context.ts";
 import { digestOf } from "./input_digest.ts";

@@ -30,10 +30,9 @@ import {
 import type { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isMove } from "../../../resources/cluster/node_move_rules.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import type { FilteredView } from "../filtered_view.ts";

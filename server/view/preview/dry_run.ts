@@ -20,12 +20,14 @@ import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { changedSettings, needsRebootByServer } from "../../../talos/config/effects/settings.ts";
 import type { Configs } from "./configs.ts";

@@ -6,8 +6,8 @@ import { codeOf } from "../../../base/errors.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { TalosExtensions } from "../../../resources/media/media.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import {
   findExtensions,
   findNearestExtension,

@@ -12,7 +12,7 @@ import { refOf } from "../../../cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { Code } from "../../../rpc/grpc/status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { Configs } from "./configs.ts";

@@ -13,7 +13,7 @@ import { patchesOf } from "../../../controllers/config/generate/cluster_machine_
 import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import type { MachineConfigReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { ClusterSite, NO_REVISION } from "../../../resources/site/site.ts";

@@ -15,15 +15,13 @@ import { isLowerVersion } from "../../../lang/version.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import {
   changesToTypes,

@@ -14,8 +14,7 @@ import {
   sizeOwnerOf,
   versionOwnerOf,
 } from "../../../resources/cluster/field_owner.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";

@@ -8,9 +8,9 @@ import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { changesToTypes, type Effect, type PreviewContext } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";

@@ -13,8 +13,7 @@ import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineLabel } from "../../../resources/machine/machine_label.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineLabel, MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   changesToTypes,
   counted,

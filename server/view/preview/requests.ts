@@ -14,10 +14,10 @@ import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   KubernetesManifestGroupSpec_Mode as Mode,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
+import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ConfigSecret,
   listedSecrets,
@@ -28,11 +28,10 @@ import {
   KubernetesManifestGroup,
   type ManifestGroup,
   withoutPosition,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
-import { MachineRequest } from "../../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../../resources/provider/machine_request_set.ts";
+import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
+import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { changesToTypes, counted, type Effect, type PreviewContext } from "./context.ts";
 
 /** Returns the effects of one change; `false` entries are effects that do not apply. */

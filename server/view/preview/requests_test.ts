@@ -4,12 +4,14 @@ import { match } from "node:assert/strict";
 import { refOf, type ResourceType } from "../../../cosi/resource.ts";
 import type { Content } from "../../../cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
-import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
+import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { KubernetesManifestGroup as Group } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  KubernetesManifestGroup as Group,
+  KubernetesManifestGroupStatus,
+} from "../../../resources/kubernetes/manifests.ts";
 import {
   ANNOTATION_DRY_RUN,
   ANNOTATION_REPLACE,
@@ -17,11 +19,9 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
-import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
-import { MachineRequest } from "../../../resources/provider/machine_request.ts";
-import { MachineRequestSet } from "../../../resources/provider/machine_request_set.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
+import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { createConfigs } from "./configs.ts";

@@ -10,7 +10,7 @@ import {
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterRiskStatus, describeRisk } from "../../../resources/risk/risk.ts";
 import { Code } from "../../../rpc/grpc/status.ts";
 import { counted, type PreviewContext, readerOf } from "./context.ts";

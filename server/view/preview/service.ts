@@ -16,7 +16,7 @@ import {
   PreviewService,
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { DryRunOptions } from "../../api/dry_run.ts";

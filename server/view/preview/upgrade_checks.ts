@@ -8,8 +8,8 @@ import type { Reader } from "../../../cosi/reader.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import {
   changesToTypes,

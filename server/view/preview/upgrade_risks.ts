@@ -14,7 +14,7 @@ import {
 } from "../../../controllers/config/image/image_settings.ts";
 import { isUpgradedByUsers } from "../../../controllers/config/generate/known_drift.ts";
 import { driftRisk } from "../../../controllers/risk/config/drift.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
 import {
@@ -32,10 +32,9 @@ import type { Risk } from "../../../controllers/risk/risk.ts";
 import { readInputs } from "../../../cosi/inputs.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import {
   clustersOf,

@@ -20,35 +20,43 @@ import {
   RolloutBlockerSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
-import { MachineSetStatus } from "../../../resources/cluster/machine_set_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSetAllocation,
+  MachineSetSlots,
+  MachineSetStatus,
+} from "../../../resources/cluster/machine_set_statuses.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
   isDryRun,
   KubernetesManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+  KubernetesManifestGroupStatus,
+} from "../../../resources/kubernetes/manifests.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isReady } from "../../../resources/machine/machine_state.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
-import { MachineExtensions } from "../../../resources/talos/machine_extensions.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import {
+  ClusterSecretsRotationStatus,
+  SecretRotation,
+} from "../../../resources/rotation/rotation.ts";
+import { MachineExtensions, SchematicConfiguration } from "../../../resources/talos/extensions.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 

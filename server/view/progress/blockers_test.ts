@@ -14,15 +14,18 @@ import { type Content, putResource } from "../../../cosi/typed.ts";
 import { RolloutBlocker_Kind as Kind } from "../../../proto/gen/batuta/progress_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import {
+  KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
+} from "../../../resources/kubernetes/manifests.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import * as label from "../../../resources/labels.ts";

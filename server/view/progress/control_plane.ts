@@ -8,9 +8,9 @@ import {
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Phase as RotationPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery_status.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { counted } from "../preview/context.ts";
 import { hasHealthyEtcd } from "./membership.ts";
 import {

@@ -11,7 +11,7 @@ import {
   type Obstacle,
   ObstacleSchema,
 } from "../../../proto/gen/batuta/view_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";

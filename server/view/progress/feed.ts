@@ -13,10 +13,12 @@ import {
   RolloutBlocker_Kind as Kind,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterStatus,
+} from "../../../resources/cluster/cluster_statuses.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";

@@ -6,10 +6,12 @@ import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { isDetaching, isImporting } from "../../../resources/cluster/adoption.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterStatus,
+} from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_ETCD_HEALTH, ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
 import {
   DONE,

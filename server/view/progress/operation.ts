@@ -17,7 +17,7 @@ import {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { OngoingTaskSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import type { Row } from "../fleet/row.ts";
 

@@ -14,14 +14,18 @@ import {
   SecretRotationSpec_Phase as Rotation,
   TalosUpgradeStatusSpec_Phase as Talos,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterStatus,
+  OngoingTask,
+} from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_IMPORT_IN_PROGRESS,
@@ -29,8 +33,8 @@ import {
   ANNOTATION_WAS_READY,
 } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listOperations } from "./operations.ts";
 import { at, factsOf, machineLines, machineOf, resourceOf, stepLines } from "./testing.ts";
 

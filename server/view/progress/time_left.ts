@@ -17,17 +17,15 @@ import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  desiredVersion,
-  KubernetesRollout,
-} from "../../../resources/kubernetes/kubernetes_rollout.ts";
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { desiredVersion, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

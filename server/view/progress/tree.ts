@@ -18,13 +18,13 @@ import {
   MachineSetPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetStatus } from "../../../resources/cluster/machine_set_status.ts";
+import { MachineSetStatus } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import {
   ANNOTATION_NOT_READY_REASON,

@@ -18,16 +18,16 @@ import {
   KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import {
   componentsOfStep,
   desiredVersion,
   hasBegun,
   KubernetesRollout,
-} from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import {
@@ -39,7 +39,7 @@ import {
   isReverting,
   isTalosUpgrading,
   TalosUpgradeStatus,
-} from "../../../resources/talos/talos_upgrade_status.ts";
+} from "../../../resources/talos/talos_version.ts";
 import {
   DONE,
   isControlPlane,

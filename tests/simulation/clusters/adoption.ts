@@ -24,12 +24,13 @@ import {
   replaceResource,
 } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
@@ -40,7 +41,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { Chance } from "../chance.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
 import type { SimulationResult } from "../simulation.ts";

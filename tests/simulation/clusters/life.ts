@@ -20,17 +20,14 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosService } from "../../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { Chance } from "../chance.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
@@ -47,7 +44,7 @@ import {
   resolveBlockers,
   stayingIn,
 } from "./user.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 
 /** Virtual time between two steps. */
 const STEP_MS = 4_000;

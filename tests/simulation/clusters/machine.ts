@@ -19,8 +19,7 @@ import {
   LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   TalosEtcdMember,
   TalosIdentity,
@@ -28,7 +27,7 @@ import {
 } from "../../../resources/talos_cache/cluster.ts";
 import { TalosMachineStatus, TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { TalosNodeAddress } from "../../../resources/talos_cache/network.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { Chance } from "../chance.ts";
 import { Components } from "../components.ts";
 import { INITIAL_SETTINGS } from "../config.ts";

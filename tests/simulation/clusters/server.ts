@@ -28,15 +28,21 @@ import type { State } from "../../../cosi/state/state.ts";
 import { faultyState } from "../../../cosi/testing_faults.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../../resources/cluster/cluster_endpoint.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";

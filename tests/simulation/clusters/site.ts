@@ -11,7 +11,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { ConfigPort } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource } from "../../../cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";

@@ -13,11 +13,13 @@ import {
 } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetAllocation } from "../../../resources/cluster/machine_set_allocation.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   ANNOTATION_REPLACE,

@@ -35,10 +35,9 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { Machine as MachineResource, MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import {
   beginRestoreChecks,
   restoreCheckReconciler,

@@ -9,26 +9,31 @@
 
 import { removeResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import {
+  ClusterMachineConfig,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import * as L from "../../../resources/labels.ts";
-import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { ClusterSite, SiteRevision } from "../../../resources/site/site.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { clusterSecrets, endpointOf } from "../evidence_ports.ts";
 import { FATAL_PARAMETER } from "./machine.ts";
 import { CLUSTER, type World } from "./world.ts";

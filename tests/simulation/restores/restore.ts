@@ -18,17 +18,17 @@ import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { removeResource } from "../../../cosi/typed.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { EtcdWorld } from "./etcd_world.ts";

@@ -21,24 +21,32 @@ import { openState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { readMachineConfig } from "../../../lab/machine_config.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
-import { ClusterTaint } from "../../../resources/cluster/cluster_taint.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
-import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterTaint,
+} from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
-import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
-import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
-import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import {
+  ClusterSecretsRotationStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../../resources/rotation/rotation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { isIssuedBy } from "../../../rpc/stream/client_certificate.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import {

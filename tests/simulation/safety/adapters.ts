@@ -12,9 +12,8 @@ import {
   LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { Machine as MachineResource, MachineStatus } from "../../../resources/machine/machine.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import {
   TalosEtcdMember,
   TalosIdentity,

@@ -10,7 +10,7 @@
 import type { ItemWait } from "../../../cosi/engine/waits.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { UNHEALTHY } from "../upgrade_systems.ts";

@@ -13,7 +13,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createCluster, JOB, SET_SIZE } from "./cluster.ts";

@@ -16,9 +16,11 @@ import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";

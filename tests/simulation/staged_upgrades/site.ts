@@ -15,12 +15,11 @@ import {
   EtcdBackupStatusSpec_Status as BackupStatus,
   TalosUpgradeStatusSpec_Phase as Phase,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
-import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
+import { EtcdBackupStatus, EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_BACKUP_REQUEST,
   ANNOTATION_CLUSTER_LOCKED,
@@ -30,8 +29,8 @@ import {
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
-import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import type { Chance } from "../chance.ts";
 

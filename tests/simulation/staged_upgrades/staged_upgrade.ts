@@ -21,8 +21,8 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
-import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
+import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -34,7 +34,7 @@ import {
   StagedUpgrade,
 } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { createAuthorizer } from "../../../server/api/authorizer.ts";
 import { startStagedUpgrades } from "../../../server/services/staged_upgrades/testing.ts";

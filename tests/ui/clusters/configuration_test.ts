@@ -6,7 +6,7 @@ import { doesNotMatch, match, ok, strictEqual } from "node:assert";
 import { peekResource, putResource, replaceResource } from "../../../cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";

@@ -4,13 +4,13 @@
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
 import type { Locator, Page } from "playwright-core";
 import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
-import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
-import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_ARCH, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";

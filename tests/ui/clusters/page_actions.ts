@@ -4,7 +4,7 @@
 
 import type { Locator, Page } from "playwright-core";
 import { peekResource } from "../../../cosi/typed.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import type { Ui } from "../harness.ts";
 
 /** A text with HTML, shell syntax and a right-to-left override, to test escaping. */

@@ -8,7 +8,7 @@ import { listResources, peekResource, putResource } from "../../../cosi/typed.ts
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../../git/testing.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { button, confirmPreview, preview } from "../clusters/page_actions.ts";

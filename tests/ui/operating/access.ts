@@ -8,7 +8,7 @@ import { PASSWORD } from "../../../access/sign_in/testing.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { identityOf } from "../../../resources/auth/names.ts";
-import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { PublicKey } from "../../../resources/auth/accounts.ts";
 import { assertAccessible } from "../browser.ts";
 import {
   actOn,

@@ -2,7 +2,7 @@
 
 import { match } from "node:assert/strict";
 import { peekResource } from "../../../cosi/typed.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { assertAccessible } from "../browser.ts";
 import { confirmPreview, openTab, press, saved, see, type Steps } from "./page_actions.ts";
 

@@ -5,12 +5,14 @@ import { listResources, peekResource, putResource } from "../../../cosi/typed.ts
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
-import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
-import { ProviderJoinConfig } from "../../../resources/link/provider_join_config.ts";
-import { SharedUUID } from "../../../resources/link/shared_uuid.ts";
+import {
+  MachineReadmission,
+  MachineRevocation,
+  SharedUUID,
+} from "../../../resources/link/admission.ts";
+import { ProviderJoinConfig } from "../../../resources/link/join_config.ts";
 import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
-import { InfraProviderStatus } from "../../../resources/provider/infra_provider_status.ts";
+import { InfraProviderStatus } from "../../../resources/provider/infra_provider.ts";
 import { encodeJoinToken, INFRA_PROVIDER_KEY } from "../../../talos/config/join_token.ts";
 import { assertAccessible } from "../browser.ts";
 import {

@@ -7,8 +7,8 @@ import { startMachine } from "../../../lab/machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { MachineLabel } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";
 import {

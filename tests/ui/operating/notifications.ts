@@ -3,7 +3,7 @@
 import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { Webhook } from "standardwebhooks";
 import { putResource, removeResource } from "../../../cosi/typed.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { startReceiver } from "../../../server/services/notifications/testing_receiver.ts";
 import { assertAccessible } from "../browser.ts";
 import {

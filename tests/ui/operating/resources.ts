@@ -2,10 +2,10 @@
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { peekResource, putResource } from "../../../cosi/typed.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { readDocuments } from "../../../resources/text/document.ts";
 import { assertAccessible } from "../browser.ts";
 import {

@@ -8,7 +8,7 @@ import type { Page } from "playwright-core";
 import { createResource, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { MachineLabel } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { planSync } from "../../../templates/change_set.ts";
 import { readExisting } from "../../../templates/existing.ts";

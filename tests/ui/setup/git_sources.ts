@@ -9,7 +9,7 @@ import { retryOnConflict } from "../../../base/retry.ts";
 import { peekResource, replaceResource } from "../../../cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../../git/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { assertAccessible } from "../browser.ts";
 import { button, choose, confirmPreview, preview, region } from "../clusters/page_actions.ts";

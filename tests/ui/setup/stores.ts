@@ -9,11 +9,8 @@ import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { DISTRIBUTIONS, kubernetesRepository } from "../../../lang/distribution.ts";
 import { importBundle } from "../../../registry/import.ts";
 import { bundleImages, startOrigin, temporaryDirectory } from "../../../registry/testing.ts";
-import {
-  EtcdBackupS3Config,
-  S3_CONFIG_ID,
-} from "../../../resources/backup/etcd_backup_s3_config.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { installerName } from "../../../server/services/bundles/installer_name.ts";
 import { assertAccessible } from "../browser.ts";
 import { button, confirmPreview, preview } from "../clusters/page_actions.ts";

@@ -2,9 +2,8 @@
 
 /** The Access page: users, service accounts, tokens, the access policy and a permission check. @module */
 
-import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
+import { IdentityStatus, ServiceAccountStatus } from "../../../resources/auth/accounts.ts";
 import { kindOf, nameOf } from "../../../resources/auth/names.ts";
-import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";

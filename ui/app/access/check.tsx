@@ -10,7 +10,7 @@
 import { combineGrants, compilePolicy, withOwnRole } from "../../../access/permissions/policy.ts";
 import type { Resource, SpecOf } from "../../../cosi/resource.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
-import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
+import { IdentityStatus } from "../../../resources/auth/accounts.ts";
 import { identityOf, kindOf, nameOf } from "../../../resources/auth/names.ts";
 import { findRole, type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -8,7 +8,7 @@
  */
 
 import { type ReactNode, useMemo } from "react";
-import { JoinTokenStatus } from "../../../resources/link/join_token_status.ts";
+import { JoinTokenStatus } from "../../../resources/link/join_token.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";

@@ -12,11 +12,13 @@ import {
   PlatformConfigSpec_Arch as Arch,
   PlatformConfigSpec_BootMethod as Boot,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { CloudPlatformConfig } from "../../../resources/media/cloud_platform_config.ts";
+import {
+  CloudPlatformConfig,
+  MetalPlatformConfig,
+  SBCConfig,
+  TalosExtensions,
+} from "../../../resources/media/media.ts";
 import type { ImageOptions } from "../../../resources/media/image_request.ts";
-import { MetalPlatformConfig } from "../../../resources/media/metal_platform_config.ts";
-import { SBCConfig } from "../../../resources/media/sbc_config.ts";
-import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { both, mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { useCall } from "../../core/hooks/call.ts";

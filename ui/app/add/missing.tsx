@@ -3,9 +3,9 @@
 /** A checklist for a machine that does not appear, with findings for each join step. @module */
 
 import type { ReactNode } from "react";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { tokenStateOf } from "../../../resources/link/join_token_terms.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { useResources } from "../../core/hooks/resources.ts";

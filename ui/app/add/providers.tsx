@@ -6,8 +6,10 @@ import { useState } from "react";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { isProviderId, PROVIDER_PREFIX } from "../../../resources/auth/names.ts";
 import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
-import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import { InfraProviderCombinedStatus } from "../../../resources/provider/infra_provider_combined_status.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+} from "../../../resources/provider/infra_provider.ts";
 import { ControllerWait, LABEL_ITEM_TYPE } from "../../../resources/system/controller_wait.ts";
 import { pathOf } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -5,12 +5,14 @@
 import { useState } from "react";
 import type { ReasonDefinition } from "../../../base/reason.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
-import { StrangerRefusal } from "../../../resources/link/stranger_refusal.ts";
+import {
+  JoinRefusal,
+  MachineReadmission,
+  MachineRevocation,
+  SharedUUID,
+  StrangerRefusal,
+} from "../../../resources/link/admission.ts";
 import { Link as MachineLink } from "../../../resources/link/link.ts";
-import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
-import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
-import { SharedUUID } from "../../../resources/link/shared_uuid.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { useHost, useParam } from "../../core/hooks/host.ts";

@@ -13,9 +13,9 @@ import { ANNOTATION_DEPENDENTS } from "../../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
-} from "../../../resources/link/default_join_token.ts";
-import { JoinToken } from "../../../resources/link/join_token.ts";
-import { JoinTokenStatus } from "../../../resources/link/join_token_status.ts";
+  JoinToken,
+  JoinTokenStatus,
+} from "../../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../../resources/link/join_token_terms.ts";
 import type { Api } from "../../core/connection/api.ts";
 import type { Plan } from "../../core/preview/proposal.ts";

@@ -10,7 +10,7 @@
 import { useState } from "react";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { path } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Card, Columns } from "../../core/parts/card.tsx";

@@ -5,9 +5,9 @@
 import { useState } from "react";
 import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { specOf } from "../../../resources/text/print.ts";
 import { useCall } from "../../core/hooks/call.ts";

@@ -7,7 +7,7 @@ import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { isImporting, REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
+import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { ANNOTATION_ACCEPT_IMPORT_CHANGES as ACCEPT } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { Code } from "../../core/parts/text.tsx";

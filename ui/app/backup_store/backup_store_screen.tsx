@@ -6,10 +6,10 @@ import { useState } from "react";
 import type { Resource } from "../../../cosi/resource.ts";
 import {
   EtcdBackupS3Config,
+  EtcdBackupStoreStatus,
   S3_CONFIG_ID,
-} from "../../../resources/backup/etcd_backup_s3_config.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+} from "../../../resources/backup/backup_store.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useResources } from "../../core/hooks/resources.ts";

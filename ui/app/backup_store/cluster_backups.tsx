@@ -2,10 +2,7 @@
 
 /** The schedule and the last backup of every cluster. @module */
 
-import {
-  backupIntervalMs,
-  EtcdBackupStatus,
-} from "../../../resources/backup/etcd_backup_status.ts";
+import { backupIntervalMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -4,7 +4,7 @@
 
 import { useMemo } from "react";
 import { instantMs } from "../../../cosi/resource.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Time } from "../../core/parts/text.tsx";

@@ -5,7 +5,7 @@
 import { useState } from "react";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { path, useParam } from "../../core/hooks/host.ts";

@@ -5,7 +5,7 @@
 import { useMemo, useState } from "react";
 import type { Resource } from "../../../cosi/resource.ts";
 import { LABEL_ARCH, LABEL_CORES, LABEL_MEM } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
 import { useFleet } from "../../core/hooks/fleet.ts";

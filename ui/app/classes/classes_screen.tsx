@@ -7,7 +7,7 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { path, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -10,17 +10,13 @@ import {
   type EtcdBackupStatusSpec,
   EtcdBackupStatusSpec_Status as Status,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import {
-  EtcdBackupStoreStatus,
-  NO_STORE,
-} from "../../../resources/backup/etcd_backup_store_status.ts";
-import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
-import {
-  EtcdRecoveryStatus,
-  safetyCopiesOf,
-} from "../../../resources/backup/etcd_recovery_status.ts";
+  EtcdBackup,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+} from "../../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus, NO_STORE } from "../../../resources/backup/backup_store.ts";
+import { EtcdRecoveryStatus, safetyCopiesOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_BACKUP_REQUEST } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";

@@ -3,13 +3,12 @@
 /** The page of one cluster: its health, tabs and actions. @module */
 
 import { refOf } from "../../../cosi/resource.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useNow } from "../../core/hooks/now.ts";

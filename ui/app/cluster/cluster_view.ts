@@ -10,7 +10,7 @@
 import { useMemo } from "react";
 import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";

@@ -13,14 +13,15 @@ import {
   ConditionType,
   ControlPlaneStatusSpec_Condition_Status as Condition,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
-import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import {
+  ClusterEndpoint,
+  LoadBalancerConfig,
+  LoadBalancerStatus,
+} from "../../../resources/cluster/cluster_endpoint.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ControlPlaneStatus, EtcdRoster } from "../../../resources/cluster/control_plane.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";

@@ -8,7 +8,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { useParam } from "../../core/hooks/host.ts";

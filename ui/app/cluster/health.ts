@@ -12,10 +12,7 @@ import {
   type Machines,
   type OngoingTaskSpec,
 } from "../../../proto/gen/omni/specs_pb.ts";
-import {
-  type EtcdRecoveryStatus,
-  isRestoring,
-} from "../../../resources/backup/etcd_recovery_status.ts";
+import { type EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";

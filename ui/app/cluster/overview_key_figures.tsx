@@ -8,10 +8,10 @@ import {
   backupIntervalMs,
   backupOverdueMs,
   EtcdBackupStatus,
-} from "../../../resources/backup/etcd_backup_status.ts";
+} from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { path } from "../../core/hooks/host.ts";
 import { Grid, Stat } from "../../core/parts/card.tsx";

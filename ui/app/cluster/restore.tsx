@@ -17,8 +17,7 @@ import type {
 } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { ViewService } from "../../../proto/gen/batuta/view_pb.ts";
 import type { EtcdBackupSpec } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { uuidsIn } from "../../../resources/machine/host_names.ts";
 import type { Api } from "../../core/connection/api.ts";

@@ -8,7 +8,7 @@ import {
   type EtcdRecoveryStatusSpec,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { useNow } from "../../core/hooks/now.ts";
 import { useExisting } from "../../core/hooks/resources.ts";

@@ -5,8 +5,7 @@
 import { useState } from "react";
 import { type LiveView, refOf } from "../../../cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";

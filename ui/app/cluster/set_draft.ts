@@ -8,8 +8,7 @@
 
 import type { Resource } from "../../../cosi/resource.ts";
 import { MachineSetSpec_MachineAllocation_Type as Allocation } from "../../../proto/gen/omni/specs_pb.ts";
-import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import type { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import type { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

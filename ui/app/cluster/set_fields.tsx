@@ -9,7 +9,7 @@
 
 import { useState } from "react";
 import { LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { parseFilter } from "../../core/fleet/filter.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";

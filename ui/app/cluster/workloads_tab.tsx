@@ -13,9 +13,11 @@ import {
   ManagementService,
 } from "../../../proto/gen/omni/management_pb.ts";
 import { ClusterKubernetesManifestsStatusSpec_ManifestStatus_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
-import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
-import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
-import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
+import {
+  ClusterKubernetesManifestsStatus,
+  KubernetesUpgradeManifestStatus,
+} from "../../../resources/kubernetes/manifests.ts";
+import { ExposedService } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { mapRemote } from "../../core/connection/remote.ts";

@@ -5,8 +5,7 @@
 import { useMemo } from "react";
 import type { Resource } from "../../../cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";

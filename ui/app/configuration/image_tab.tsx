@@ -8,7 +8,7 @@
 
 import { useState } from "react";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { extensionNames } from "../../../resources/talos/upgrade_rules.ts";
 import { mapRemote } from "../../core/connection/remote.ts";

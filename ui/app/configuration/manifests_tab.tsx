@@ -9,13 +9,13 @@ import {
   KubernetesManifestGroupSpec_Mode as Mode,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { KubernetesManifestGroupStatusSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
 import {
+  ClusterKubernetesManifestsStatus,
   isDryRun,
   KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
   type ManifestGroup,
-} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+} from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_DRY_RUN, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { checkManifests } from "../../../templates/content_checks.ts";
 import { Editor } from "../../core/editor/editor.tsx";

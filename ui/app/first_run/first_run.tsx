@@ -4,8 +4,8 @@
 
 import type { ReactNode } from "react";
 import type { Resource } from "../../../cosi/resource.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { JoinTokenStatus } from "../../../resources/link/join_token_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { JoinTokenStatus } from "../../../resources/link/join_token.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";

@@ -3,7 +3,7 @@
 /** The dialog that adds a git source, or replaces its settings and credentials. @module */
 
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
-import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
+import { ServiceAccountStatus } from "../../../resources/auth/accounts.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -8,8 +8,8 @@
  */
 
 import { writtenMs } from "../../../cosi/resource.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";

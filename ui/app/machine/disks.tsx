@@ -3,8 +3,10 @@
 /** Lists the disks of a machine and lets the user select the install disk. @module */
 
 import { useState } from "react";
-import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import {
+  MachineInstallDiskConfig,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";

@@ -4,9 +4,9 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
+import { MachineConfigDiff } from "../../../resources/config/machine_config.ts";
 import { LABEL_CACHED_MACHINE, LABEL_MACHINE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";

@@ -5,7 +5,7 @@
 import { useMemo } from "react";
 import { refOf } from "../../../cosi/resource.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
 import { useMachine } from "../../core/hooks/fleet.ts";
 import { path, useHost } from "../../core/hooks/host.ts";

@@ -9,8 +9,8 @@ import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_SET } from "../../../resources/l
 import { Link as MachineLink } from "../../../resources/link/link.ts";
 import { TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
-import { KernelArgsStatus } from "../../../resources/talos/kernel_args_status.ts";
-import { MachineExtensionsStatus } from "../../../resources/talos/machine_extensions_status.ts";
+import { KernelArgsStatus } from "../../../resources/talos/kernel_args.ts";
+import { MachineExtensionsStatus } from "../../../resources/talos/extensions.ts";
 import { path } from "../../core/hooks/host.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";

@@ -8,7 +8,7 @@ import type { Problem } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
+import { TalosExtensions } from "../../../resources/media/media.ts";
 import { planSync } from "../../../templates/change_set.ts";
 import type { TemplateChange } from "../../../templates/template_change.ts";
 import { type Existing, keyOf, readExisting, typeOf } from "../../../templates/existing.ts";

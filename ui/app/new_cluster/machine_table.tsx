@@ -3,8 +3,8 @@
 /** The table in which the user gives machines their role and install disk. @module */
 
 import { useMemo, useState } from "react";
-import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { parseFilter, SYSTEM_LABEL_PREFIX } from "../../core/fleet/filter.ts";
 import { hardwareOf } from "../../core/fleet/hardware.ts";

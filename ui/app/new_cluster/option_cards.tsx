@@ -4,10 +4,10 @@
 
 import { useState } from "react";
 import { printDuration } from "../../../lang/duration.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { KMSStatus } from "../../../resources/encryption/kms.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";

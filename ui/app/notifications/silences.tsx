@@ -9,9 +9,9 @@ import {
   type NotificationSilenceSpec,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { EVENTS } from "../../../resources/notifications/events.ts";
-import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
+import { NotificationSilence } from "../../../resources/notifications/notifications.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -10,8 +10,10 @@ import {
   type NotificationSettings,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
-import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
+import {
+  deliveryStateOf,
+  NotificationTarget,
+} from "../../../resources/notifications/notifications.ts";
 import { useHost } from "../../core/hooks/host.ts";
 import { useShell } from "../../core/hooks/shell.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";

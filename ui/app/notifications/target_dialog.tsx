@@ -9,7 +9,7 @@ import {
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { EVENTS } from "../../../resources/notifications/events.ts";
-import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";

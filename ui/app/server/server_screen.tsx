@@ -2,13 +2,11 @@
 
 /** The Server page: health, addresses, backups, available versions and waiting controllers. @module */
 
-import { EtcdBackupOverallStatus } from "../../../resources/backup/etcd_backup_overall_status.ts";
-import { KubernetesVersion } from "../../../resources/kubernetes/kubernetes_version.ts";
+import { EtcdBackupOverallStatus } from "../../../resources/backup/etcd_backups.ts";
+import { KubernetesVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_SOURCE_URL } from "../../../resources/labels.ts";
-import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
-import { BackendStatus } from "../../../resources/system/backend_status.ts";
-import { FeaturesConfig } from "../../../resources/system/features_config.ts";
-import { SysVersion } from "../../../resources/system/sys_version.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
+import { BackendStatus, FeaturesConfig, SysVersion } from "../../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { both, mapRemote } from "../../core/connection/remote.ts";
 import { useCall } from "../../core/hooks/call.ts";

@@ -4,7 +4,7 @@
 
 import { parseSeverity, SEVERITIES } from "../../../base/reason.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { Controller } from "../../../resources/system/controller.ts";
+import { Controller } from "../../../resources/system/meta.ts";
 import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { pathOf, useHost, useParam } from "../../core/hooks/host.ts";

@@ -13,12 +13,14 @@ import {
   KubernetesHealthCheckStatusSpec_State as State,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
+import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { preCheckEnforcement } from "../../../resources/cluster/upgrade_request.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
-import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/kubernetes_health_check_status.ts";
-import { UpgradeRollout } from "../../../resources/talos/upgrade_rollout.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../../resources/kubernetes/health_check.ts";
+import { UpgradeRollout } from "../../../resources/talos/talos_version.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";

@@ -11,15 +11,16 @@ import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { nameOf } from "../../../resources/cluster/upgrade_summary.ts";
 import type { UpgradeRequest } from "../../../resources/cluster/upgrade_request.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
-import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import {
@@ -29,9 +30,9 @@ import {
 } from "../../../resources/talos/compatibility.ts";
 import {
   isTalosUpgrading,
+  OfferedTalosVersion,
   TalosUpgradeStatus,
-} from "../../../resources/talos/talos_upgrade_status.ts";
-import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+} from "../../../resources/talos/talos_version.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";

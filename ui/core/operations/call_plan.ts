@@ -9,7 +9,7 @@
 
 import { formatError } from "../../../base/errors.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import type { Api } from "../connection/api.ts";
 import { machineRef, type MachineRow } from "../fleet/row.ts";
 import { forEachConcurrently } from "../preview/apply.ts";

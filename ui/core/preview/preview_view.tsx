@@ -10,7 +10,7 @@ import { useMemo, useState } from "react";
 import { writtenMs } from "../../../cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { unacknowledgedOf, verdictWordOf } from "../../../resources/risk/risk.ts";
 import { useCall } from "../hooks/call.ts";
 import { useHostName } from "../hooks/fleet.ts";
