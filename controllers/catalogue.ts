@@ -14,26 +14,29 @@ import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
 import type { OpenDedicatedSession } from "../talos/dedicated_session.ts";
-import type { ChangePort, HistoryPort } from "./changes/port.ts";
+import type { ChangePort, HistoryPort } from "./shared/change_port.ts";
 import type { SchematicPort } from "./config/image/schematic_change.ts";
-import { etcdBackupController } from "./backup/etcd_backup.ts";
-import { etcdBackupEncryptionController } from "./backup/etcd_backup_encryption.ts";
-import { etcdBackupOverallStatusController } from "./backup/etcd_backup_overall_status.ts";
-import { etcdBackupStatusController } from "./backup/etcd_backup_status.ts";
-import { etcdBackupStoreStatusController } from "./backup/etcd_backup_store_status.ts";
-import { etcdRecoveryStatusController } from "./backup/etcd_recovery_status.ts";
+import { etcdBackupController } from "./clusters/backup/etcd_backup.ts";
+import { etcdBackupEncryptionController } from "./clusters/backup/etcd_backup_encryption.ts";
+import { etcdBackupOverallStatusController } from "./clusters/backup/etcd_backup_overall_status.ts";
+import { etcdBackupStatusController } from "./clusters/backup/etcd_backup_status.ts";
+import { etcdBackupStoreStatusController } from "./clusters/backup/etcd_backup_store_status.ts";
+import { etcdRecoveryStatusController } from "./clusters/backup/etcd_recovery_status.ts";
 import {
   type ServerBackupPort,
   serverBackupStatusController,
-} from "./backup/server_backup_status.ts";
-import type { Retention } from "./backup/retention.ts";
-import type { BackupPorts } from "./backup/backup_target.ts";
-import { appliedPatchesController } from "./incident/applied_patches.ts";
-import { configRollbackController } from "./incident/config_rollback.ts";
-import { autoRevertStatusController } from "./incident/auto_revert_status.ts";
-import { machineDiagnosisController } from "./incident/machine_diagnosis.ts";
-import { healthGateFailureController } from "./incident/health_gate_failure.ts";
-import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
+} from "./clusters/backup/server_backup_status.ts";
+import type { Retention } from "./clusters/backup/retention.ts";
+import type { BackupPorts } from "./clusters/backup/backup_target.ts";
+import { appliedPatchesController } from "./safety/incident/applied_patches.ts";
+import { configRollbackController } from "./safety/incident/config_rollback.ts";
+import { autoRevertStatusController } from "./safety/incident/auto_revert_status.ts";
+import { machineDiagnosisController } from "./safety/incident/machine_diagnosis.ts";
+import { healthGateFailureController } from "./safety/incident/health_gate_failure.ts";
+import {
+  type GitSourcePorts,
+  gitSourceStatusController,
+} from "./fleet/git_sources/git_source_status.ts";
 import type { KubernetesAdapters } from "./kubernetes/adapters.ts";
 import { affiliatesController } from "./kubernetes/discovery/affiliates.ts";
 import { affiliateDeleteTasksController } from "./kubernetes/discovery/delete_tasks.ts";
@@ -52,100 +55,115 @@ import { imagePullRequestController } from "./kubernetes/upgrade/image_pull_requ
 import { imagePullStatusController } from "./kubernetes/upgrade/image_pull_status.ts";
 import { kubernetesRolloutController } from "./kubernetes/upgrade/rollout.ts";
 import { kubernetesUpgradeStatusController } from "./kubernetes/upgrade/status.ts";
-import { silenceStatusController } from "./notifications/silence_status.ts";
-import { type NotificationPorts, targetStatusController } from "./notifications/target_status.ts";
-import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
-import { podRestartStatusController } from "./rotation/pod_restart_status.ts";
-import { secretRotationController } from "./rotation/secret_rotation.ts";
-import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
-import { clusterConfigVersionController } from "./cluster/cluster_config_version.ts";
-import { clusterEndpointController } from "./cluster/cluster_endpoint.ts";
-import { clusterMachineController } from "./cluster/cluster_machine.ts";
-import { clusterMachineIdentityController } from "./cluster/cluster_machine_identity.ts";
-import { clusterMachineStatusController } from "./cluster/cluster_machine_status.ts";
+import { silenceStatusController } from "./fleet/notifications/silence_status.ts";
+import {
+  type NotificationPorts,
+  targetStatusController,
+} from "./fleet/notifications/target_status.ts";
+import { clusterSecretsRotationStatusController } from "./lifecycle/rotation/cluster_secrets_rotation_status.ts";
+import { podRestartStatusController } from "./lifecycle/rotation/pod_restart_status.ts";
+import { secretRotationController } from "./lifecycle/rotation/secret_rotation.ts";
+import { clusterBootstrapStatusController } from "./clusters/cluster_bootstrap_status.ts";
+import { clusterConfigVersionController } from "./clusters/cluster_config_version.ts";
+import { clusterEndpointController } from "./clusters/cluster_endpoint.ts";
+import { clusterMachineController } from "./clusters/cluster_machine.ts";
+import { clusterMachineIdentityController } from "./clusters/cluster_machine_identity.ts";
+import { clusterMachineStatusController } from "./clusters/cluster_machine_status.ts";
 import {
   clusterImportStatusController,
   type ImportPorts,
-} from "./cluster/adoption/cluster_import_status.ts";
-import { clusterUuidController } from "./cluster/cluster_uuid.ts";
-import { clusterSecretsController, type ClusterSecretsPorts } from "./cluster/cluster_secrets.ts";
-import { controlPlaneStatusController } from "./cluster/control_plane_status.ts";
-import { clusterStatusController } from "./cluster/cluster_status.ts";
+} from "./clusters/adoption/cluster_import_status.ts";
+import { clusterUuidController } from "./clusters/cluster_uuid.ts";
+import { clusterSecretsController, type ClusterSecretsPorts } from "./clusters/cluster_secrets.ts";
+import { controlPlaneStatusController } from "./clusters/control_plane_status.ts";
+import { clusterStatusController } from "./clusters/cluster_status.ts";
 import {
   type BalancerAddresses,
   loadBalancerConfigController,
-} from "./cluster/load_balancer_config.ts";
-import { type BalancerPort, loadBalancerStatusController } from "./cluster/load_balancer_status.ts";
-import { machineSetNodeController } from "./allocation/machine_set_node.ts";
-import type { NodePort } from "./allocation/node_port.ts";
+} from "./clusters/load_balancer_config.ts";
+import {
+  type BalancerPort,
+  loadBalancerStatusController,
+} from "./clusters/load_balancer_status.ts";
+import { machineSetNodeController } from "./clusters/allocation/machine_set_node.ts";
+import type { NodePort } from "./clusters/allocation/node_port.ts";
 import {
   clusterDestroyStatusController,
   machineSetDestroyStatusController,
-} from "./cluster/destroy_statuses.ts";
-import { clusterRiskStatusController } from "./risk/cluster_risk_status.ts";
-import { machineVolumeStatusController } from "./risk/machine_volume_status.ts";
-import { clusterDiskKeyController, type DiskKeyPort } from "./encryption/cluster_disk_key.ts";
-import { etcdAuditResultController } from "./etcd/etcd_audit_result.ts";
-import { etcdRosterController } from "./etcd/etcd_roster.ts";
-import { ongoingTasksController } from "./cluster/ongoing_tasks.ts";
-import { machineSetStatusController } from "./cluster/machine_set_status.ts";
-import { talosConfigController } from "./cluster/talos_config.ts";
-import type { TeardownPort } from "./cluster/teardown_port.ts";
+} from "./clusters/destroy_statuses.ts";
+import { clusterRiskStatusController } from "./safety/risk/cluster_risk_status.ts";
+import { machineVolumeStatusController } from "./safety/risk/machine_volume_status.ts";
+import {
+  clusterDiskKeyController,
+  type DiskKeyPort,
+} from "./machines/encryption/cluster_disk_key.ts";
+import { etcdAuditResultController } from "./safety/etcd/etcd_audit_result.ts";
+import { etcdRosterController } from "./safety/etcd/etcd_roster.ts";
+import { ongoingTasksController } from "./clusters/ongoing_tasks.ts";
+import { machineSetStatusController } from "./clusters/machine_set_status.ts";
+import { talosConfigController } from "./clusters/talos_config.ts";
+import type { TeardownPort } from "./shared/teardown_port.ts";
 import { clusterMachineConfigController } from "./config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "./config/generate/cluster_machine_config_patches.ts";
-import { clusterMachineConfigStatusController } from "./config/apply/cluster_machine_config_status.ts";
+import { clusterMachineConfigStatusController } from "./lifecycle/apply/cluster_machine_config_status.ts";
 import { clusterMachineTalosVersionController } from "./config/generate/cluster_machine_talos_version.ts";
 import type { InstallImageSource } from "./config/install/install_image.ts";
 import { machineConfigGenOptionsController } from "./config/generate/machine_config_gen_options.ts";
 import { machineInstallDiskStatusController } from "./config/install/machine_install_disk_status.ts";
-import { identityStatusController } from "./auth/identity_status.ts";
-import { serviceAccountStatusController } from "./auth/service_account_status.ts";
+import { identityStatusController } from "./fleet/auth/identity_status.ts";
+import { serviceAccountStatusController } from "./fleet/auth/service_account_status.ts";
 import { configPatchRequestController } from "./config/generate/config_patch_request.ts";
-import { machineConfigDiffsController } from "./config/apply/machine_config_diffs.ts";
-import { machinePendingUpdatesController } from "./config/apply/machine_pending_updates.ts";
-import { machineInstallationController } from "./config/install/machine_installation.ts";
+import { machineConfigDiffsController } from "./lifecycle/apply/machine_config_diffs.ts";
+import { machinePendingUpdatesController } from "./lifecycle/apply/machine_pending_updates.ts";
+import { machineInstallationController } from "./lifecycle/install/machine_installation.ts";
 import { machineMaintenanceConfigController } from "./config/maintenance/machine_maintenance_config.ts";
 import type { PartialEdits } from "../talos/partial_edits.ts";
 import { machineJoinConfigController } from "./config/generate/machine_join_config.ts";
 import { schematicConfigurationController } from "./config/image/schematic_configuration.ts";
-import { linkPeerController } from "./link/link_peer.ts";
-import { nodeTokenController, type NodeTokenPort } from "./link/node_token.ts";
-import { nodeTokenStatusController } from "./link/node_token_status.ts";
-import { machineController } from "./machine/machine.ts";
-import { machineStatusController } from "./machine/machine_status.ts";
-import { clusterDisruptionsController } from "./disruption/cluster_disruptions.ts";
-import { machineDisruptionController } from "./disruption/machine_disruption.ts";
-import { clusterRepairStatusController } from "./repair/cluster_repair_status.ts";
-import { machineSetConfigStatusController } from "./rollout/machine_set_config_status.ts";
-import { machineSetSlotsController } from "./rollout/machine_set_slots.ts";
-import { clusterMachineRequestStatusController } from "./provider/cluster_machine_request_status.ts";
-import { combinedStatusController, type ProviderPort } from "./provider/combined_status.ts";
-import { registrationController } from "./provider/registration.ts";
-import { machineRequestSetController } from "./provider/machine_request_set.ts";
-import { machineRequestController } from "./provider/machine_request.ts";
-import { machineRequestSetStatusController } from "./provider/machine_request_set_status.ts";
-import { infraMachineController } from "./provider/infra_machine.ts";
-import { bmcConfigController } from "./provider/bmc_config.ts";
-import { stagedManifestsController } from "./staged_upgrades/manifests.ts";
-import { stagedUpgradeController } from "./staged_upgrades/staged_upgrade.ts";
-import { type BackendPort, backendStatusController } from "./system/backend_status.ts";
-import { type TalosCachePort, talosSessionController } from "./talos/session.ts";
-import { type SessionHealthPort, talosSessionStatusController } from "./talos/session_status.ts";
-import { healthCheckController } from "./upgrade/health_check.ts";
-import { kernelArgsStatusController } from "./upgrade/kernel_args_status.ts";
-import { machineExtensionsController } from "./upgrade/machine_extensions.ts";
-import { machineExtensionsStatusController } from "./upgrade/machine_extensions_status.ts";
-import { machineUpgradeController } from "./upgrade/machine_upgrade.ts";
-import { maintenanceTaskController } from "./upgrade/maintenance_task.ts";
-import { machineUpgradeStatusController } from "./upgrade/machine_upgrade_status.ts";
-import { releaseStatusController } from "./release/release_status.ts";
-import { talosUpgradeStatusController } from "./upgrade/talos_upgrade_status.ts";
-import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
-import { clusterCanariesController } from "./verification/cluster_canaries.ts";
-import { configVerificationController } from "./verification/config_verification.ts";
-import { clusterProbeStatusController } from "./verification/probe_status.ts";
-import { rebootVerificationController } from "./verification/reboot_verification.ts";
-import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
+import { linkPeerController } from "./machines/link/link_peer.ts";
+import { nodeTokenController, type NodeTokenPort } from "./machines/link/node_token.ts";
+import { nodeTokenStatusController } from "./machines/link/node_token_status.ts";
+import { machineController } from "./machines/inventory/machine.ts";
+import { machineStatusController } from "./machines/inventory/machine_status.ts";
+import { clusterDisruptionsController } from "./safety/disruption/cluster_disruptions.ts";
+import { machineDisruptionController } from "./safety/disruption/machine_disruption.ts";
+import { clusterRepairStatusController } from "./lifecycle/repair/cluster_repair_status.ts";
+import { machineSetConfigStatusController } from "./safety/rollout/machine_set_config_status.ts";
+import { machineSetSlotsController } from "./safety/rollout/machine_set_slots.ts";
+import { clusterMachineRequestStatusController } from "./clusters/provider/cluster_machine_request_status.ts";
+import {
+  combinedStatusController,
+  type ProviderPort,
+} from "./clusters/provider/combined_status.ts";
+import { registrationController } from "./clusters/provider/registration.ts";
+import { machineRequestSetController } from "./clusters/provider/machine_request_set.ts";
+import { machineRequestController } from "./clusters/provider/machine_request.ts";
+import { machineRequestSetStatusController } from "./clusters/provider/machine_request_set_status.ts";
+import { infraMachineController } from "./clusters/provider/infra_machine.ts";
+import { bmcConfigController } from "./clusters/provider/bmc_config.ts";
+import { stagedManifestsController } from "./fleet/staged_upgrades/manifests.ts";
+import { stagedUpgradeController } from "./fleet/staged_upgrades/staged_upgrade.ts";
+import { type BackendPort, backendStatusController } from "./fleet/system/backend_status.ts";
+import { type TalosCachePort, talosSessionController } from "./machines/sessions/session.ts";
+import {
+  type SessionHealthPort,
+  talosSessionStatusController,
+} from "./machines/sessions/session_status.ts";
+import { healthCheckController } from "./lifecycle/upgrade/health_check.ts";
+import { kernelArgsStatusController } from "./lifecycle/upgrade/kernel_args_status.ts";
+import { machineExtensionsController } from "./lifecycle/upgrade/machine_extensions.ts";
+import { machineExtensionsStatusController } from "./lifecycle/upgrade/machine_extensions_status.ts";
+import { machineUpgradeController } from "./lifecycle/upgrade/machine_upgrade.ts";
+import { maintenanceTaskController } from "./lifecycle/upgrade/maintenance_task.ts";
+import { machineUpgradeStatusController } from "./lifecycle/upgrade/machine_upgrade_status.ts";
+import { releaseStatusController } from "./fleet/release/release_status.ts";
+import { talosUpgradeStatusController } from "./lifecycle/upgrade/talos_upgrade_status.ts";
+import type { UpgradePorts } from "./lifecycle/upgrade/upgrade_calls.ts";
+import { clusterCanariesController } from "./safety/verification/cluster_canaries.ts";
+import { configVerificationController } from "./safety/verification/config_verification.ts";
+import { clusterProbeStatusController } from "./safety/verification/probe_status.ts";
+import { rebootVerificationController } from "./safety/verification/reboot_verification.ts";
+import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 
 /** The external dependencies of the controllers. */
 export interface Adapters

@@ -14,7 +14,7 @@ const ALLOWED: readonly Edge[] = [
   edge("rpc/client.ts", "node:net"),
   edge("cosi/state/client.ts", "rpc/client.ts"),
   edge("resources/link/link.ts", "cosi/resource.ts"),
-  edge("controllers/link/peer.ts", "link/peers.ts", "type"),
+  edge("controllers/machines/link/peer.ts", "link/peers.ts", "type"),
   edge("controllers/config/render.ts", "talos/config/render.ts"),
   edge("server/serve.ts", "controllers/catalogue.ts"),
   edge("server/join/join_test.ts", "lab/machine.ts"),
@@ -39,8 +39,8 @@ const FORBIDDEN: readonly (readonly [Edge, RegExp])[] = [
   [edge("resources/link/link.ts", "cosi/runtime/queue.ts"), /never/],
   [edge("link/peers.ts", "talos/client.ts"), /never/],
   [edge("link/peers.ts", "cosi/resource.ts", "type"), /never/],
-  [edge("controllers/link/peer.ts", "link/peers.ts"), /only by "import type"/],
-  [edge("controllers/link/peer.ts", "rpc/client.ts", "type"), /never/],
+  [edge("controllers/machines/link/peer.ts", "link/peers.ts"), /only by "import type"/],
+  [edge("controllers/machines/link/peer.ts", "rpc/client.ts", "type"), /never/],
   [edge("lab/machine.ts", "server/serve.ts"), /never/],
   [edge("server/serve.ts", "lab/machine.ts", "dynamic"), /never/],
   [edge("cli/serve.ts", "server/serve.ts"), /only by "await import\(\)"/],
@@ -70,12 +70,12 @@ for (const [forbidden, message] of FORBIDDEN) {
 
 Deno.test("findForbiddenEdges() refuses a controller that imports another one", () => {
   const findings = findForbiddenEdges([
-    edge("controllers/catalogue.ts", "controllers/link/peer.ts"),
-    edge("controllers/catalogue.ts", "controllers/machine/machine.ts"),
-    edge("controllers/link/peer.ts", "controllers/machine/machine.ts"),
-    edge("controllers/link/peer.ts", "controllers/machine/stage.ts"),
+    edge("controllers/catalogue.ts", "controllers/machines/link/peer.ts"),
+    edge("controllers/catalogue.ts", "controllers/machines/inventory/machine.ts"),
+    edge("controllers/machines/link/peer.ts", "controllers/machines/inventory/machine.ts"),
+    edge("controllers/machines/link/peer.ts", "controllers/machines/link/stage.ts"),
   ]);
-  deepStrictEqual(findings.map(({ file }) => file), ["controllers/link/peer.ts"]);
+  deepStrictEqual(findings.map(({ file }) => file), ["controllers/machines/link/peer.ts"]);
 });
 
 Deno.test("findLayerViolations() accepts imports downwards, within a package and by tests", () => {
@@ -136,7 +136,7 @@ Deno.test("findBarrels() distinguishes a barrel from a module with a re-export",
 Deno.test("checkImports() finds violations seeded in a real tree", async () => {
   const root = await Deno.makeTempDir();
   try {
-    for (const folder of ["base", "link/net", "controllers/link"]) {
+    for (const folder of ["base", "link/net", "controllers/machines/link"]) {
       await Deno.mkdir(`${root}/${folder}`, { recursive: true });
     }
     const write = (file: string, text: string) => Deno.writeTextFile(`${root}/${file}`, text);
@@ -147,11 +147,11 @@ Deno.test("checkImports() finds violations seeded in a real tree", async () => {
       '\nimport { peers } from "../link/peers.ts";\nexport default peers;\n',
     );
     await write(
-      "controllers/link/good.ts",
+      "controllers/machines/link/good.ts",
       'import type { Peers } from "../../link/peers.ts";\nexport type P = Peers;\n',
     );
     await write(
-      "controllers/link/bad.ts",
+      "controllers/machines/link/bad.ts",
       'import { peers } from "../../link/peers.ts";\nexport const p = peers;\n',
     );
     await write("link/peer_table.ts", "export {};\n");
@@ -161,7 +161,7 @@ Deno.test("checkImports() finds violations seeded in a real tree", async () => {
     const findings = await checkImports(root);
     deepStrictEqual(findings.map(({ file, line }) => [file, line]), [
       ["base/log.ts", 2],
-      ["controllers/link/bad.ts", 1],
+      ["controllers/machines/link/bad.ts", 1],
       ["link/net/up.ts", 1],
       ["base/b.ts", 1],
     ]);

@@ -57,11 +57,18 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["tunnel/"],
     ["tunnel_worker.ts"],
   ],
-  "controllers/config/": [[LOOSE], ["install/"], ["image/"], [
-    "generate/",
-    "apply/",
-    "maintenance/",
-  ]],
+  "controllers/": [
+    "shared/",
+    "machines/",
+    "config/",
+    "safety/",
+    "kubernetes/",
+    "clusters/",
+    "lifecycle/",
+    "fleet/",
+    "catalogue.ts",
+  ].map((group) => [group]),
+  "controllers/config/": [[LOOSE], ["install/"], ["image/"], ["generate/", "maintenance/"]],
   "soulstack/": [["destiny/"], ["soul/", "ssh/"], ["hosts/"], ["keeper/"]],
   "soulstack/keeper/": [
     [LOOSE, "config/", "programs/"],

@@ -27,8 +27,8 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { MACHINES_LEFT } from "../cluster/release.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
+import { MACHINES_LEFT } from "../shared/release.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 
 const INPUTS = {

@@ -48,12 +48,12 @@ import {
   nodeMetadataOf,
   restrictedOf,
 } from "../../talos/config/node_metadata.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { isHidden } from "../risk/config/fields.ts";
-import { appliedOf, isApplied } from "../risk/config/machine_facts.ts";
-import { summarizeRedacted } from "../risk/config/summary.ts";
-import { ACCEPTANCE } from "../risk/risk.ts";
-import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
+import { isHidden } from "../safety/config_risk/fields.ts";
+import { appliedOf, isApplied } from "../safety/config_risk/machine_facts.ts";
+import { summarizeRedacted } from "../safety/config_risk/summary.ts";
+import { ACCEPTANCE } from "../safety/risk/risk.ts";
+import { clusterLockOf, machineLockOf } from "../safety/rollout/slot_state.ts";
 import { type NodeMetadataFacts, planNodeMetadata } from "./node_metadata_plan.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 

@@ -22,9 +22,9 @@ import {
   type NodeMetadata,
   type Taint,
 } from "../../talos/config/node_metadata.ts";
-import { findDisruptionWait, nodeTicketOf } from "../disruption/tickets.ts";
-import { heldTaintRisk } from "../risk/held_taints.ts";
-import { type Acceptance, findRiskHold } from "../risk/risk.ts";
+import { findDisruptionWait, nodeTicketOf } from "../safety/disruption/tickets.ts";
+import { heldTaintRisk } from "../safety/risk/held_taints.ts";
+import { type Acceptance, findRiskHold } from "../safety/risk/risk.ts";
 
 /** The inputs of the plan. */
 export interface NodeMetadataFacts {

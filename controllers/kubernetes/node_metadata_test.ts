@@ -12,7 +12,7 @@ import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts"
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
+import { clusterSecretsController } from "../clusters/cluster_secrets.ts";
 import { nodeMetadataController } from "./node_metadata.ts";
 
 const CONFIG = `version: v1alpha1

@@ -79,7 +79,7 @@ export const NotificationAlert = defineResource({
   type: "NotificationAlerts.batuta.altlinux.org",
   namespace: "default",
   schema: NotificationAlertSpecSchema,
-  writer: "controllers/notifications/outbox.ts",
+  writer: "controllers/fleet/notifications/outbox.ts",
   access: "hidden",
 });
 
@@ -88,6 +88,6 @@ export const NotificationMessage = defineResource({
   type: "NotificationMessages.batuta.altlinux.org",
   namespace: "default",
   schema: NotificationMessageSpecSchema,
-  writer: "controllers/notifications/outbox.ts",
+  writer: "controllers/fleet/notifications/outbox.ts",
   access: "hidden",
 });

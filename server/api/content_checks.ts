@@ -10,8 +10,8 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
-import { objectChecksProblem } from "../../controllers/disruption/object_checks.ts";
-import { checkJobProblem } from "../../controllers/upgrade/check_job.ts";
+import { objectChecksProblem } from "../../controllers/safety/disruption/object_checks.ts";
+import { checkJobProblem } from "../../controllers/lifecycle/upgrade/check_job.ts";
 import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";

@@ -9,7 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
-import { MAX_CHANGES } from "../../controllers/changes/port.ts";
+import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
 import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { refOf } from "../../cosi/resource.ts";

@@ -2,7 +2,7 @@
 
 /** Finds the users of credentials, and keeps those that the server stores for one resource. @module */
 
-import { generatedPrefixOf } from "../../controllers/notifications/generated_spec.ts";
+import { generatedPrefixOf } from "../../controllers/fleet/notifications/generated_spec.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import {

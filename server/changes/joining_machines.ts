@@ -9,10 +9,10 @@
  * @module
  */
 
-import { readConfigRisks } from "../../controllers/risk/config/machine_facts.ts";
-import { duplicateNameRisk, nodeNameOf } from "../../controllers/risk/config/node_name.ts";
-import { summarize } from "../../controllers/risk/config/summary.ts";
-import type { Risk } from "../../controllers/risk/risk.ts";
+import { readConfigRisks } from "../../controllers/safety/config_risk/machine_facts.ts";
+import { duplicateNameRisk, nodeNameOf } from "../../controllers/safety/config_risk/node_name.ts";
+import { summarize } from "../../controllers/safety/config_risk/summary.ts";
+import type { Risk } from "../../controllers/safety/risk/risk.ts";
 import { refOf, type Resource, type ResourceType } from "../../cosi/resource.ts";
 import { type Content, listResources, peekResource } from "../../cosi/typed.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";

@@ -4,7 +4,11 @@
 
 import { ANONYMOUS, type Principal } from "../../access/permissions/principal.ts";
 import { CodedError } from "../../base/errors.ts";
-import { type Actor, type ChangePort, SERVER_IDENTITY } from "../../controllers/changes/port.ts";
+import {
+  type Actor,
+  type ChangePort,
+  SERVER_IDENTITY,
+} from "../../controllers/shared/change_port.ts";
 import { Code, errorCodeOfStatus } from "../../rpc/grpc/status.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import type { Authorizer } from "../api/authorizer.ts";

@@ -10,7 +10,7 @@ import {
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
-import { MAX_CHANGES } from "../../controllers/changes/port.ts";
+import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
 
 /** Creates the service. */
 export function createChangeSetService(

@@ -13,7 +13,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
-import { physicalMacAddresses } from "../../controllers/link/hardware.ts";
+import { physicalMacAddresses } from "../../controllers/machines/link/hardware.ts";
 import type { PeerTable } from "../../link/peers.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosCredentials, TalosTarget } from "../../talos/target.ts";

@@ -13,7 +13,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
-import { REQUEST_STATUS_CONTROLLER } from "../../controllers/provider/cluster_machine_request_status.ts";
+import { REQUEST_STATUS_CONTROLLER } from "../../controllers/clusters/provider/cluster_machine_request_status.ts";
 import type { Reconciler } from "../../cosi/engine/reconciler.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";

@@ -11,7 +11,7 @@
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
-import { targetOf } from "../../controllers/talos/target.ts";
+import { targetOf } from "../../controllers/shared/talos_target.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import type { EtcdRosterMember } from "../../proto/gen/batuta/membership_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

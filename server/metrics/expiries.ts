@@ -4,7 +4,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { expiryOf } from "../../access/accounts/keys.ts";
-import type { Expiry } from "../../controllers/notifications/detect/server.ts";
+import type { Expiry } from "../../controllers/fleet/alerts/server.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import { decoded, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { kindOf, nameOf } from "../../resources/auth/names.ts";

@@ -8,7 +8,7 @@
  */
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import { configOf } from "../../controllers/notifications/generated_spec.ts";
+import { configOf } from "../../controllers/fleet/notifications/generated_spec.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { draftOf, peekResource, putResource } from "../../cosi/typed.ts";

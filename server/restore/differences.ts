@@ -12,7 +12,7 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { sh } from "../../base/shell.ts";
-import { documentsOf, redactedText } from "../../controllers/config/apply/config_text.ts";
+import { documentsOf, redactedText } from "../../controllers/config/config_text.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";

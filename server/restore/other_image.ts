@@ -12,8 +12,8 @@ import {
   namesSchematic,
   PLAIN_SCHEMATIC,
 } from "../../controllers/config/install/install_image.ts";
-import { readMachineSettings } from "../../controllers/upgrade/machine_settings.ts";
-import { isSameSchematic } from "../../controllers/upgrade/system_image.ts";
+import { readMachineSettings } from "../../controllers/shared/machine_settings.ts";
+import { isSameSchematic } from "../../controllers/config/image/system_image.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, replaceResource } from "../../cosi/typed.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";

@@ -8,7 +8,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { targetOf } from "../../controllers/talos/target.ts";
+import { targetOf } from "../../controllers/shared/talos_target.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

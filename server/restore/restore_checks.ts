@@ -46,7 +46,7 @@ import { readBack, type ReadBackPorts } from "./read_back.ts";
 import { findOtherCordons } from "./cordons.ts";
 import type { Difference } from "./newer_versions.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";
 

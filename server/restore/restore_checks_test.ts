@@ -3,7 +3,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger as log } from "../../base/log.ts";
-import { redactedText } from "../../controllers/config/apply/config_text.ts";
+import { redactedText } from "../../controllers/config/config_text.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import { createState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";

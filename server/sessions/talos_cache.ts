@@ -13,8 +13,11 @@ import type { Clock } from "../../base/clock.ts";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { backoffMs } from "../../base/retry.ts";
-import type { TalosCachePort } from "../../controllers/talos/session.ts";
-import type { SessionHealth, SessionHealthPort } from "../../controllers/talos/session_status.ts";
+import type { TalosCachePort } from "../../controllers/machines/sessions/session.ts";
+import type {
+  SessionHealth,
+  SessionHealthPort,
+} from "../../controllers/machines/sessions/session_status.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { CachedKind } from "../../talos/reflector.ts";

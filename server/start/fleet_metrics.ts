@@ -12,7 +12,7 @@ import { join } from "node:path";
 import type { Registry } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
 import { VERSION } from "../../base/version.ts";
-import type { Expiry } from "../../controllers/notifications/detect/server.ts";
+import type { Expiry } from "../../controllers/fleet/alerts/server.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";

@@ -11,7 +11,7 @@
 import type { AuditLog } from "../../access/audit/log.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { Secret } from "../../base/redact.ts";
-import { planLinkPeer } from "../../controllers/link/link_peer.ts";
+import { planLinkPeer } from "../../controllers/machines/link/link_peer.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { readHostPort } from "../../lang/host_port.ts";

@@ -3,7 +3,7 @@
 /** Connects the controller of git sources to git, and registers its metric. @module */
 
 import { retryOnConflict } from "../../base/retry.ts";
-import type { GitSourcePorts } from "../../controllers/git_sources/git_source_status.ts";
+import type { GitSourcePorts } from "../../controllers/fleet/git_sources/git_source_status.ts";
 import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource } from "../../cosi/typed.ts";

@@ -10,7 +10,7 @@
 import type { UpstreamCheck } from "../../balancer/upstreams.ts";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
-import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createKubernetesApi, type KubernetesApi } from "../../kubernetes/api.ts";

@@ -3,7 +3,7 @@
 /** Defines the server's Prometheus metrics, other than those of gRPC calls. @module */
 
 import { Counter, Histogram, Registry } from "prom-client";
-import type { NodeTokenPort } from "../../controllers/link/node_token.ts";
+import type { NodeTokenPort } from "../../controllers/machines/link/node_token.ts";
 import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
 import type { WaitRegistry } from "../../cosi/engine/waits.ts";
 import type { RemovalCause } from "../../link/logs/machine_store.ts";

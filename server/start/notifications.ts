@@ -4,9 +4,9 @@
 
 import { Counter } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
-import { createScan, type Scan } from "../../controllers/notifications/detect/scan.ts";
-import { Outbox } from "../../controllers/notifications/outbox.ts";
-import type { NotificationPorts } from "../../controllers/notifications/target_status.ts";
+import { createScan, type Scan } from "../../controllers/fleet/alerts/scan.ts";
+import { Outbox } from "../../controllers/fleet/notifications/outbox.ts";
+import type { NotificationPorts } from "../../controllers/fleet/notifications/target_status.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources } from "../../cosi/typed.ts";
 import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notification_pb.ts";

@@ -4,7 +4,7 @@
 
 import { destroyAccount, findAccount } from "../../access/accounts/users.ts";
 import { systemClock } from "../../base/clock.ts";
-import type { ProviderPort } from "../../controllers/provider/combined_status.ts";
+import type { ProviderPort } from "../../controllers/clusters/provider/combined_status.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";

@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Counter } from "prom-client";
 import { codeOf, formatError } from "../../base/errors.ts";
-import type { BackendHealth, BackendPort } from "../../controllers/system/backend_status.ts";
+import type { BackendHealth, BackendPort } from "../../controllers/fleet/system/backend_status.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { extendStore, type Store } from "../../cosi/state/store.ts";

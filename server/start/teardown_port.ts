@@ -3,7 +3,7 @@
 /** Lets controllers delete user-created resources when the parent resource is deleted. @module */
 
 import { codeOf } from "../../base/errors.ts";
-import type { TeardownPort } from "../../controllers/cluster/teardown_port.ts";
+import type { TeardownPort } from "../../controllers/shared/teardown_port.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { Link } from "../../resources/link/link.ts";

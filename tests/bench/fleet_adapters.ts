@@ -12,7 +12,7 @@
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
-import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import type { Tree } from "../../kubernetes/objects.ts";

@@ -6,7 +6,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
-import { readCheckJob } from "../../controllers/upgrade/check_job.ts";
+import { readCheckJob } from "../../controllers/lifecycle/upgrade/check_job.ts";
 import { startEtcd } from "../../cosi/store/etcd/child.ts";
 import { createKubernetesApi } from "../../kubernetes/api.ts";
 import { createKubernetesCaller, type KubernetesCaller } from "../../kubernetes/caller.ts";

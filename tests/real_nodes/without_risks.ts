@@ -5,7 +5,7 @@
 import { fromSources, type Program } from "../support/program.ts";
 
 const CONFIG = new URL("../../deno.json", import.meta.url);
-const RISK_CHECK = import.meta.resolve("../../controllers/risk/config/config_risks.ts");
+const RISK_CHECK = import.meta.resolve("../../controllers/safety/config_risk/config_risks.ts");
 
 /** Writes an import map that replaces the check with one that finds nothing. */
 export async function withoutRiskCheck(folder: string): Promise<Program> {

@@ -5,7 +5,7 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
-import { listNetworkProbes } from "../../controllers/verification/network_tests.ts";
+import { listNetworkProbes } from "../../controllers/safety/verification/network_tests.ts";
 import {
   describeFailure,
   describeOpen,
@@ -13,9 +13,12 @@ import {
   isUntested,
   lacksBaseline,
   reopen,
-} from "../../controllers/verification/results.ts";
-import { createProbeRunner, type ProbeAction } from "../../controllers/verification/runner.ts";
-import type { ProbeNode, ProbePorts } from "../../controllers/verification/subject.ts";
+} from "../../controllers/safety/verification/results.ts";
+import {
+  createProbeRunner,
+  type ProbeAction,
+} from "../../controllers/safety/verification/runner.ts";
+import type { ProbeNode, ProbePorts } from "../../controllers/safety/verification/subject.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
 import { admits } from "../../lab/network/firewall.ts";

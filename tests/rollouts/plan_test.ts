@@ -6,7 +6,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { caseCount, SEED } from "../../base/testing_seed.ts";
 import { progressFrames } from "../../cli/ctl/answers.ts";
 import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
-import { redactedText } from "../../controllers/config/apply/config_text.ts";
+import { redactedText } from "../../controllers/config/config_text.ts";
 import { findResource, replaceResource } from "../../cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";

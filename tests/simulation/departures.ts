@@ -12,7 +12,7 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
-import { clusterMachineConfigStatusController } from "../../controllers/config/apply/cluster_machine_config_status.ts";
+import { clusterMachineConfigStatusController } from "../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { refOf } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
@@ -29,7 +29,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
 import { DepartingMachine } from "./departing_machine.ts";
 import { VirtualClock } from "./virtual_clock.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/health/testing.ts";
 
 const CLUSTER = "c";
 const CONTROLLER = "config.ClusterMachineConfigStatusController";

@@ -3,12 +3,12 @@
 /** The Kubernetes API of a simulated cluster, as far as the health gate reads it. @module */
 
 import { CodedError } from "../../base/errors.ts";
-import type { EvidencePorts } from "../../controllers/health/evidence.ts";
+import type { EvidencePorts } from "../../controllers/safety/health/evidence.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import type { Components } from "./components.ts";
-import { NOTHING_TO_DRAIN } from "../../controllers/disruption/testing.ts";
+import { NOTHING_TO_DRAIN } from "../../controllers/safety/disruption/testing.ts";
 
 const UNREACHABLE = new CodedError("unavailable", "No API server answers");
 

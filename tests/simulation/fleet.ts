@@ -18,15 +18,15 @@ import type { State } from "../../cosi/state/state.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { faultyState } from "../../cosi/testing_faults.ts";
 import { listResources, putResource } from "../../cosi/typed.ts";
-import { clusterMachineStatusController } from "../../controllers/cluster/cluster_machine_status.ts";
+import { clusterMachineStatusController } from "../../controllers/clusters/cluster_machine_status.ts";
 import {
   clusterMachineConfigStatusController,
   type ConfigPort,
-} from "../../controllers/config/apply/cluster_machine_config_status.ts";
-import type { EvidencePorts } from "../../controllers/health/evidence.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/health/testing.ts";
-import type { EtcdPort } from "../../controllers/rollout/etcd_check.ts";
-import { machineSetSlotsController } from "../../controllers/rollout/machine_set_slots.ts";
+} from "../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import type { EvidencePorts } from "../../controllers/safety/health/evidence.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/health/testing.ts";
+import type { EtcdPort } from "../../controllers/safety/rollout/etcd_check.ts";
+import { machineSetSlotsController } from "../../controllers/safety/rollout/machine_set_slots.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -38,8 +38,8 @@ import { Chance } from "./chance.ts";
 import { EMPTY_NODES, kubernetesEvidence } from "./evidence_ports.ts";
 import { FleetMachine, type LifeStage } from "./fleet_machine.ts";
 import { VirtualClock } from "./virtual_clock.ts";
-import { disruptionControllers } from "../../controllers/disruption/testing.ts";
-import type { DrainPort } from "../../controllers/disruption/drain.ts";
+import { disruptionControllers } from "../../controllers/safety/disruption/testing.ts";
+import type { DrainPort } from "../../controllers/safety/disruption/drain.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { createTeardownPort } from "../../server/start/teardown_port.ts";
 

@@ -9,11 +9,11 @@
  * @module
  */
 
-import { clusterMachineStatusController } from "../../controllers/cluster/cluster_machine_status.ts";
-import { clusterStatusController } from "../../controllers/cluster/cluster_status.ts";
-import { controlPlaneStatusController } from "../../controllers/cluster/control_plane_status.ts";
-import { HEALTHY_KUBERNETES } from "../../controllers/health/testing.ts";
-import { machineSetStatusController } from "../../controllers/cluster/machine_set_status.ts";
+import { clusterMachineStatusController } from "../../controllers/clusters/cluster_machine_status.ts";
+import { clusterStatusController } from "../../controllers/clusters/cluster_status.ts";
+import { controlPlaneStatusController } from "../../controllers/clusters/control_plane_status.ts";
+import { HEALTHY_KUBERNETES } from "../../controllers/safety/health/testing.ts";
+import { machineSetStatusController } from "../../controllers/clusters/machine_set_status.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";

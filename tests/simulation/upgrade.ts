@@ -11,9 +11,9 @@
  * @module
  */
 
-import { machineUpgradeController } from "../../controllers/upgrade/machine_upgrade.ts";
-import { talosUpgradeStatusController } from "../../controllers/upgrade/talos_upgrade_status.ts";
-import { upgradeRolloutController } from "../../controllers/upgrade/upgrade_rollout.ts";
+import { machineUpgradeController } from "../../controllers/lifecycle/upgrade/machine_upgrade.ts";
+import { talosUpgradeStatusController } from "../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";
+import { upgradeRolloutController } from "../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";

@@ -8,7 +8,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { UpgradePorts } from "../../controllers/upgrade/upgrade_calls.ts";
+import type { UpgradePorts } from "../../controllers/lifecycle/upgrade/upgrade_calls.ts";
 import type { Eviction } from "../../kubernetes/api.ts";
 import { readNode, readPod } from "../../kubernetes/objects.ts";
 import { talosMinor } from "../../lang/version.ts";
@@ -16,7 +16,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCallResult } from "../../talos/upgrade.ts";
 import type { Fleet } from "./fleet.ts";
 import { FleetMachine } from "./fleet_machine.ts";
-import type { DrainPort } from "../../controllers/disruption/drain.ts";
+import type { DrainPort } from "../../controllers/safety/disruption/drain.ts";
 
 /** Versions with which a machine rolls back, stays unhealthy, or fails to install. */
 export const [CRASHING, UNHEALTHY, REFUSED] = ["1.13.1", "1.13.2", "1.13.3"] as const;

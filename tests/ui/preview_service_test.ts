@@ -4,7 +4,7 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { enrol } from "../../access/accounts/testing.ts";
-import { redactedText } from "../../controllers/config/apply/config_text.ts";
+import { redactedText } from "../../controllers/config/config_text.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { poll } from "../../cosi/testing_until.ts";

@@ -17,8 +17,8 @@ import { checkUserPatch } from "../../../talos/config/patch/forbidden.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import { type Bundle, generateBundle } from "../../../talos/config/secrets/bundle.ts";
-import { findConfigRisks } from "../../risk/config/config_risks.ts";
-import { summarize } from "../../risk/config/summary.ts";
+import { findConfigRisks } from "../../safety/config_risk/config_risks.ts";
+import { summarize } from "../../safety/config_risk/summary.ts";
 import { generateAdopted, type LaterChange } from "./testing.ts";
 
 const BUNDLE = await generateBundle({ contract: contractOf(1, 6), nowMs: Date.now() });

@@ -30,7 +30,7 @@ import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../../resources/labe
 import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { pinnedCredentials } from "../install/factory_credentials.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
 

@@ -36,7 +36,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { withVersions } from "../../../talos/config/kubernetes_components.ts";
-import { bundleOfMachine } from "../../rotation/steps.ts";
+import { bundleOfMachine } from "../../shared/rotation_steps.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { embeddedDiscoveryPatch } from "../../../talos/config/embedded_discovery.ts";
 import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";

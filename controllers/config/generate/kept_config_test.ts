@@ -13,7 +13,7 @@ import {
 } from "../../../resources/config/machine_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { bundleToJson } from "../../../talos/config/secrets/bundle.ts";
-import { storedPair } from "../../rotation/steps.ts";
+import { storedPair } from "../../shared/rotation_steps.ts";
 import { hashUserInputs } from "./config_inputs.ts";
 import { BUNDLE, factsOf, generateMember, type MemberInputs, textOf } from "./testing_member.ts";
 

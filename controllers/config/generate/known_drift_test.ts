@@ -17,10 +17,10 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
-import { readConfigRisks } from "../../risk/config/machine_facts.ts";
-import { findRiskHold } from "../../risk/risk.ts";
-import { redactedText } from "../apply/config_text.ts";
-import { compareRunning } from "../apply/drift.ts";
+import { readConfigRisks } from "../../safety/config_risk/machine_facts.ts";
+import { findRiskHold } from "../../safety/risk/risk.ts";
+import { redactedText } from "../config_text.ts";
+import { compareRunning } from "../../lifecycle/apply/drift.ts";
 import { generateMember, type MemberInputs, secretsAt, textOf } from "./testing_member.ts";
 
 /** A change of the generator's inputs, or a sysctl value that another tool sets. */

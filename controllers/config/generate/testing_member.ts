@@ -25,7 +25,7 @@ import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { bundleToJson, generateBundle } from "../../../talos/config/secrets/bundle.ts";
-import { storedPair } from "../../rotation/steps.ts";
+import { storedPair } from "../../shared/rotation_steps.ts";
 import { type ConfigFacts, planClusterMachineConfig } from "./config_plan.ts";
 
 /** The secrets of the cluster. */

@@ -24,7 +24,7 @@ import {
   splitArguments,
 } from "../../../resources/talos/upgrade_rules.ts";
 import { parseOverlay, type Tree } from "../../../talos/config/schematic_text.ts";
-import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 
 /** An absent field keeps the value of the machine's original image. */
 export interface ImageSettings {

@@ -13,7 +13,7 @@ import {
 } from "../../../resources/talos_cache/runtime.ts";
 import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
 import { GENERATED_EXTENSIONS } from "../../../talos/config/schematic_text.ts";
-import { PRESENT_STATUS } from "../../machine/present_status.ts";
+import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 
 /** The image that a machine runs, from its disk or from boot media. */

@@ -13,7 +13,7 @@
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
-import { isSameSchematic } from "../../upgrade/system_image.ts";
+import { isSameSchematic } from "./system_image.ts";
 import type { ImageSettings } from "./image_settings.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";

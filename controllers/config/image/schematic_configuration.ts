@@ -32,12 +32,12 @@ import {
   ClusterMachineTalosVersion,
   OfferedTalosVersion,
 } from "../../../resources/talos/talos_version.ts";
-import { PRESENT_STATUS } from "../../machine/present_status.ts";
+import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { InstallerTemplate } from "../../../lang/distribution.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { IMAGE_SETTINGS, RUNNING_SCHEMATIC, settingsKey } from "./image_settings.ts";
 import {
   type InstallImageSource,
@@ -57,7 +57,7 @@ import { RUNNING_IMAGE, type RunningImage, takesImageArguments } from "./running
 import { type SchematicHistory, schematicHistory } from "./schematic_history.ts";
 import { missingFrom, siteArgumentsOf } from "./site_arguments.ts";
 import { CURRENT_SITE } from "../site_inputs.ts";
-import { isSameSchematic, mayBeRunning } from "../../upgrade/system_image.ts";
+import { isSameSchematic, mayBeRunning } from "./system_image.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 
 const CLUSTER = parent(Cluster, LABEL_CLUSTER);

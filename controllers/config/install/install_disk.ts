@@ -12,7 +12,7 @@
  */
 
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
-import { isVirtualDisk } from "../../machine/inventory.ts";
+import { isVirtualDisk } from "../../machines/inventory/inventory.ts";
 import { compileDiskSelector } from "./disk_selector.ts";
 
 /** The user's selection: a path or an expression. The other field is empty. */

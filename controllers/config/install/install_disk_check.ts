@@ -11,7 +11,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { blockDevice } from "../../machine/inventory.ts";
+import { blockDevice } from "../../machines/inventory/inventory.ts";
 import { checkDisks, chooseInstallDisk } from "./install_disk.ts";
 import { chosenBy, type DiskSelections } from "./install_disk_selection.ts";
 

@@ -33,7 +33,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import type { LiveStatus } from "../../talos/live_status.ts";
+import type { LiveStatus } from "../../shared/live_status.ts";
 import { talosMinor } from "../../../lang/version.ts";
 
 /** The inputs of an installation, in addition to the ClusterMachine. */

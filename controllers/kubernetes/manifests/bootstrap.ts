@@ -19,8 +19,8 @@ import {
 } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
-import { findTarget, OTHER_TARGETS } from "../../talos/target.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 
 /** The inputs of {@linkcode readBootstrapManifests}. */
 export const BOOTSTRAP_INPUTS = {

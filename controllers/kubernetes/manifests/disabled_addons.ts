@@ -8,8 +8,8 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { valueAt } from "../../../kubernetes/objects.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
-import { appliedOf } from "../../risk/config/machine_facts.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
 
 /** The inputs of {@linkcode findAddons}. */
 export const ADDON_INPUTS = {

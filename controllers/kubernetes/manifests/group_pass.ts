@@ -47,7 +47,7 @@ import {
   withoutPosition,
 } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
-import { keysOf, keysWantedBy } from "../../risk/pruning.ts";
+import { keysOf, keysWantedBy } from "../../safety/risk/pruning.ts";
 import { differenceOf } from "./difference.ts";
 
 /** The dependencies of a sync. */

@@ -22,7 +22,7 @@ import {
 } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import type { KubernetesAdapters } from "../adapters.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findWriteBlocker } from "../write_blocker.ts";

@@ -15,7 +15,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { OTHER_TARGETS, TARGET } from "../../talos/target.ts";
+import { OTHER_TARGETS, TARGET } from "../../shared/talos_target.ts";
 
 interface Pull {
   readonly node: string;

@@ -24,7 +24,7 @@ import {
   retagged,
   settingsOf,
 } from "../../../talos/config/kubernetes_components.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import type { Member } from "./members.ts";
 import { byVersion, MAX_LAG, minorOf } from "./order.ts";
 import { REMOVALS } from "./removals.ts";

@@ -44,11 +44,15 @@ import {
   type HealthGate,
   type HealthPorts,
   WATCHED_MS,
-} from "../../health/gate.ts";
-import { findKubernetesDowngrade } from "../../risk/downgrade.ts";
-import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../risk/risk.ts";
-import { type Recheck, RECHECK_SOURCES, recheckCluster } from "../../rollout/cluster_recheck.ts";
-import { clusterLockOf } from "../../rollout/slot_state.ts";
+} from "../../safety/health/gate.ts";
+import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
+import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import {
+  type Recheck,
+  RECHECK_SOURCES,
+  recheckCluster,
+} from "../../safety/rollout/cluster_recheck.ts";
+import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";
 import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";

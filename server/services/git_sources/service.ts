@@ -5,7 +5,10 @@
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { requestsOf, type SyncRequests } from "../../../controllers/git_sources/sync_requests.ts";
+import {
+  requestsOf,
+  type SyncRequests,
+} from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import type { Runtime } from "../../../cosi/engine/runtime.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";

@@ -5,7 +5,7 @@
 import { ok } from "node:assert/strict";
 import { systemClock } from "../../../base/clock.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { gitSourceStatusController } from "../../../controllers/git_sources/git_source_status.ts";
+import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
 import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
 import { commitOf } from "../../../git/testing_checkout.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";

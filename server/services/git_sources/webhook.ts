@@ -9,7 +9,7 @@
 
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { systemClock } from "../../../base/clock.ts";
-import type { SyncRequests } from "../../../controllers/git_sources/sync_requests.ts";
+import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId } from "../../../resources/config/credentials.ts";

@@ -10,7 +10,7 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { targetOf } from "../../../controllers/talos/target.ts";
+import { targetOf } from "../../../controllers/shared/talos_target.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { MoveMachineRequest } from "../../../proto/gen/batuta/move_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -3,9 +3,13 @@
 /** Lists the targets, the silences and the current problems. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { alertOf, hasAny, type Observation } from "../../../controllers/notifications/findings.ts";
-import { Outbox } from "../../../controllers/notifications/outbox.ts";
-import { isSilenced } from "../../../controllers/notifications/routing.ts";
+import {
+  alertOf,
+  hasAny,
+  type Observation,
+} from "../../../controllers/fleet/notifications/findings.ts";
+import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
+import { isSilenced } from "../../../controllers/fleet/notifications/routing.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import {

@@ -19,8 +19,8 @@ import {
   NotificationTarget,
 } from "../../../resources/notifications/notifications.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { alertOf } from "../../../controllers/notifications/findings.ts";
-import { MAX_MESSAGES, Outbox } from "../../../controllers/notifications/outbox.ts";
+import { alertOf } from "../../../controllers/fleet/notifications/findings.ts";
+import { MAX_MESSAGES, Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import { putCredential } from "../../changes/credentials.ts";
 
 const LOST = "cluster a: a machine is lost";

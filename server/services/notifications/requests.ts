@@ -10,7 +10,7 @@
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import { definitionOf, type TargetType } from "../../../resources/notifications/events.ts";
-import type { Alert } from "../../../controllers/notifications/findings.ts";
+import type { Alert } from "../../../controllers/fleet/notifications/findings.ts";
 import type { Delivery } from "./delivery.ts";
 import type { JsonRequest } from "./http.ts";
 import { detailsOf, headingOf, linkOf, severityOf, textOf, titleOf } from "./text.ts";

@@ -5,8 +5,8 @@
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError, detailOf, formatError } from "../../../base/errors.ts";
 import { REDACTED } from "../../../base/redact.ts";
-import type { Send } from "../../../controllers/notifications/delivery.ts";
-import { plainLine } from "../../../controllers/notifications/findings.ts";
+import type { Send } from "../../../controllers/fleet/notifications/delivery.ts";
+import { plainLine } from "../../../controllers/fleet/notifications/findings.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
 import type { Target } from "../../../resources/notifications/settings.ts";
 import type { Delivery } from "./delivery.ts";

@@ -9,9 +9,12 @@ import { CodedError, formatError } from "../../../base/errors.ts";
 import { createKeyedLock } from "../../../base/keyed_lock.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
 import { sh } from "../../../base/shell.ts";
-import type { Scan } from "../../../controllers/notifications/detect/scan.ts";
-import { configOf, generatedPrefixOf } from "../../../controllers/notifications/generated_spec.ts";
-import { Outbox } from "../../../controllers/notifications/outbox.ts";
+import type { Scan } from "../../../controllers/fleet/alerts/scan.ts";
+import {
+  configOf,
+  generatedPrefixOf,
+} from "../../../controllers/fleet/notifications/generated_spec.ts";
+import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import {

@@ -4,11 +4,11 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { virtualClock } from "../../../base/testing_clock.ts";
-import type { Expiry } from "../../../controllers/notifications/detect/server.ts";
-import { configOf } from "../../../controllers/notifications/generated_spec.ts";
-import { Outbox } from "../../../controllers/notifications/outbox.ts";
-import { silenceStatusController } from "../../../controllers/notifications/silence_status.ts";
-import { targetStatusController } from "../../../controllers/notifications/target_status.ts";
+import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
+import { configOf } from "../../../controllers/fleet/notifications/generated_spec.ts";
+import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
+import { silenceStatusController } from "../../../controllers/fleet/notifications/silence_status.ts";
+import { targetStatusController } from "../../../controllers/fleet/notifications/target_status.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { createState, type StateCore } from "../../../cosi/state/core.ts";
@@ -39,7 +39,7 @@ import {
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { putCredential } from "../../changes/credentials.ts";
 import { shareFleet } from "../../view/fleet/table.ts";
-import { createScan } from "../../../controllers/notifications/detect/scan.ts";
+import { createScan } from "../../../controllers/fleet/alerts/scan.ts";
 import { titleOf } from "./text.ts";
 import { readOpenProblems } from "../../view/explain/open_problems.ts";
 

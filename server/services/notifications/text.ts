@@ -8,7 +8,7 @@ import {
   summaryOf,
   urgencyOf,
 } from "../../../resources/notifications/events.ts";
-import { type Alert, plainLine } from "../../../controllers/notifications/findings.ts";
+import { type Alert, plainLine } from "../../../controllers/fleet/notifications/findings.ts";
 
 const MAX_TITLE_LENGTH = 200;
 

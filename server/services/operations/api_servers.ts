@@ -2,8 +2,12 @@
 
 /** Whether the Kubernetes API stays available while an operator takes a control plane down. @module */
 
-import { describeFindings, mayServeApi, servesApi } from "../../../controllers/health/checks.ts";
-import { createHealthGate } from "../../../controllers/health/gate.ts";
+import {
+  describeFindings,
+  mayServeApi,
+  servesApi,
+} from "../../../controllers/safety/health/checks.ts";
+import { createHealthGate } from "../../../controllers/safety/health/gate.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

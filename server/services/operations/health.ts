@@ -2,8 +2,8 @@
 
 /** Runs the health gate for machine operations. @module */
 
-import { TOLERABLE_CHECKS } from "../../../controllers/health/checks.ts";
-import type { HealthGate, HealthReader } from "../../../controllers/health/gate.ts";
+import { TOLERABLE_CHECKS } from "../../../controllers/safety/health/checks.ts";
+import type { HealthGate, HealthReader } from "../../../controllers/safety/health/gate.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../cosi/typed.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";

@@ -17,10 +17,10 @@ import {
   FIRST_WITH_INSTALL_CALL,
   systemDiskOf,
 } from "../../../controllers/config/install/installation_plan.ts";
-import { PRESENT_STATUS } from "../../../controllers/machine/present_status.ts";
-import { LIVE_STATUS } from "../../../controllers/talos/live_status.ts";
-import { BOOT } from "../../../controllers/talos/target.ts";
-import { whyUnfit } from "../../../controllers/upgrade/fitness.ts";
+import { PRESENT_STATUS } from "../../../controllers/machines/inventory/present_status.ts";
+import { LIVE_STATUS } from "../../../controllers/shared/live_status.ts";
+import { BOOT } from "../../../controllers/shared/talos_target.ts";
+import { whyUnfit } from "../../../controllers/lifecycle/upgrade/fitness.ts";
 import { readInputs } from "../../../cosi/inputs.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import {

@@ -8,13 +8,13 @@
 
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { SurveyPort } from "../../../controllers/etcd/survey.ts";
+import type { SurveyPort } from "../../../controllers/safety/etcd/survey.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import type { CallContext } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
-import type { HealthPorts } from "../../../controllers/health/gate.ts";
+import type { HealthPorts } from "../../../controllers/safety/health/gate.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
@@ -23,7 +23,7 @@ import {
   clearRow,
   type GuardOf,
   type Operation as GuardedOperation,
-} from "../../../controllers/disruption/guards.ts";
+} from "../../../controllers/safety/disruption/guards.ts";
 
 /** The parts of the server that operations use. */
 export interface OperationParts extends MachineAccess {

@@ -8,7 +8,7 @@
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
+import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
@@ -18,7 +18,7 @@ import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts
 import { switchOn } from "./provider_power.ts";
 import { clearMachine, type Operation, refusal } from "./operation.ts";
 import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
-import { faultTolerance, isQuorum } from "../../../controllers/etcd/quorum.ts";
+import { faultTolerance, isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
 import { whyApiWouldStop } from "./api_servers.ts";
 import { findNode, putRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -26,9 +26,9 @@ import { isLimited } from "../../../resources/cluster/disruption_budget.ts";
 import {
   type DisruptionPolicy,
   readDisruptionPolicy,
-} from "../../../controllers/disruption/policy.ts";
+} from "../../../controllers/safety/disruption/policy.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { readCordon } from "../../../controllers/disruption/machine_node.ts";
+import { readCordon } from "../../../controllers/safety/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;

@@ -9,10 +9,10 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { sh } from "../../../base/shell.ts";
-import { findKubernetesTarget } from "../../../controllers/cluster/kubernetes_target.ts";
-import type { NodeReference } from "../../../controllers/disruption/drain.ts";
-import { identifyDisk, isDataDisk } from "../../../controllers/removal/data_disks.ts";
-import { targetOf } from "../../../controllers/talos/target.ts";
+import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
+import type { NodeReference } from "../../../controllers/safety/disruption/drain.ts";
+import { identifyDisk, isDataDisk } from "../../../controllers/lifecycle/removal/data_disks.ts";
+import { targetOf } from "../../../controllers/shared/talos_target.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
 import {
@@ -31,7 +31,7 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 

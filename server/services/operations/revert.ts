@@ -7,7 +7,7 @@ import { refOf } from "../../../cosi/resource.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import { isAs, revertOf } from "../../../controllers/changes/revert.ts";
+import { isAs, revertOf } from "../../../controllers/shared/revert.ts";
 import { changeMessageOf } from "../../../templates/change_messages.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
 import type { Expansion } from "./expansion.ts";

@@ -5,7 +5,10 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
-import { inLeavingOrder, type SetMember } from "../../../controllers/allocation/members.ts";
+import {
+  inLeavingOrder,
+  type SetMember,
+} from "../../../controllers/clusters/allocation/members.ts";
 import type { Metadata } from "../../../cosi/resource.ts";
 import { draftOf, newMetadata } from "../../../cosi/typed.ts";
 import type { ScaleOperation } from "../../../proto/gen/batuta/change_set_pb.ts";

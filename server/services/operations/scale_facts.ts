@@ -4,8 +4,8 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { compareNames } from "../../../base/words.ts";
-import { whyNotFree } from "../../../controllers/allocation/candidates.ts";
-import { type SetMember, setMembersOf } from "../../../controllers/allocation/members.ts";
+import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
+import { type SetMember, setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { listResources, type StateView } from "../../../cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";

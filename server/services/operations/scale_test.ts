@@ -2,7 +2,7 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { setMembersOf } from "../../../controllers/allocation/members.ts";
+import { setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";

@@ -10,8 +10,8 @@
 import { parseMachineId } from "../../../base/ids.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
-import { createHealthGate } from "../../../controllers/health/gate.ts";
+import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
+import { createHealthGate } from "../../../controllers/safety/health/gate.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import {
   MachineOperationService,

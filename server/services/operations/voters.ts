@@ -8,9 +8,9 @@
  */
 
 import { codeOf } from "../../../base/errors.ts";
-import { listUnavailable, markUnavailable } from "../../../controllers/etcd/mutex.ts";
-import { type SurveyPort, trySurveyEtcd } from "../../../controllers/etcd/survey.ts";
-import { targetOf } from "../../../controllers/talos/target.ts";
+import { listUnavailable, markUnavailable } from "../../../controllers/safety/etcd/mutex.ts";
+import { type SurveyPort, trySurveyEtcd } from "../../../controllers/safety/etcd/survey.ts";
+import { targetOf } from "../../../controllers/shared/talos_target.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -24,9 +24,9 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import type { Operation } from "./operation.ts";
-import { AWAY_MS } from "../../../controllers/disruption/timers.ts";
+import { AWAY_MS } from "../../../controllers/safety/disruption/timers.ts";
 import type { Reason } from "../../../base/reason.ts";
-import { findQuorumRisk } from "../../../controllers/etcd/quorum.ts";
+import { findQuorumRisk } from "../../../controllers/safety/etcd/quorum.ts";
 
 /** A short timeout, in ms: an operator is waiting, and a dead machine never answers. */
 const ASK_MS = 5_000;

@@ -13,7 +13,7 @@ import { CodedError, type ErrorCode } from "../../../base/errors.ts";
 import { createKeyedLock } from "../../../base/keyed_lock.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
 import { compareNames } from "../../../base/words.ts";
-import { newPlan } from "../../../controllers/staged_upgrades/selection.ts";
+import { newPlan } from "../../../controllers/fleet/staged_upgrades/selection.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import {

@@ -3,12 +3,12 @@
 /** Runs the controllers of staged upgrades, whose writes pass the real checks. @module */
 
 import { type Clock, systemClock } from "../../../base/clock.ts";
-import type { ChangePort } from "../../../controllers/changes/port.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import {
   type ManifestPorts,
   stagedManifestsController,
-} from "../../../controllers/staged_upgrades/manifests.ts";
-import { stagedUpgradeController } from "../../../controllers/staged_upgrades/staged_upgrade.ts";
+} from "../../../controllers/fleet/staged_upgrades/manifests.ts";
+import { stagedUpgradeController } from "../../../controllers/fleet/staged_upgrades/staged_upgrade.ts";
 import type { Controller } from "../../../cosi/controller.ts";
 import { startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";

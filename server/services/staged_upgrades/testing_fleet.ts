@@ -4,7 +4,7 @@
 
 import { ok } from "node:assert/strict";
 import { retryOnConflict } from "../../../base/retry.ts";
-import type { ChangePort } from "../../../controllers/changes/port.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import type { Controller } from "../../../cosi/controller.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";

@@ -11,8 +11,8 @@ import { type DescMessage, type MessageShape, toJsonString } from "@bufbuild/pro
 import { CodedError } from "../../../base/errors.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { localId } from "../../../controllers/machine/inventory.ts";
-import { addressOf } from "../../../controllers/machine/machine.ts";
+import { localId } from "../../../controllers/machines/inventory/inventory.ts";
+import { addressOf } from "../../../controllers/machines/inventory/machine.ts";
 import type { MachineStore } from "../../../link/logs/machine_store.ts";
 import { ContainerDriver } from "../../../proto/gen/talos/common_pb.ts";
 import {

@@ -9,12 +9,12 @@
 
 import { sh } from "../../../base/shell.ts";
 import { listedNames } from "../../../base/words.ts";
-import { isFiltering } from "../../../controllers/risk/config/firewall.ts";
-import { findAppliedRisks } from "../../../controllers/risk/config/machine_facts.ts";
-import { summarizeRedacted } from "../../../controllers/risk/config/summary.ts";
-import { keyOfValue } from "../../../controllers/risk/config/values.ts";
-import { hasOwnVolumes } from "../../../controllers/risk/config/volume_record.ts";
-import type { Risk } from "../../../controllers/risk/risk.ts";
+import { isFiltering } from "../../../controllers/safety/config_risk/firewall.ts";
+import { findAppliedRisks } from "../../../controllers/safety/config_risk/machine_facts.ts";
+import { summarizeRedacted } from "../../../controllers/safety/config_risk/summary.ts";
+import { keyOfValue } from "../../../controllers/safety/config_risk/values.ts";
+import { hasOwnVolumes } from "../../../controllers/safety/config_risk/volume_record.ts";
+import type { Risk } from "../../../controllers/safety/risk/risk.ts";
 import type { Metadata } from "../../../cosi/resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";

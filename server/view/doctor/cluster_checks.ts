@@ -4,7 +4,7 @@
 
 import type { Reason } from "../../../base/reason.ts";
 import { sh } from "../../../base/shell.ts";
-import { describeLastBackup } from "../../../controllers/notifications/detect/clusters.ts";
+import { describeLastBackup } from "../../../controllers/fleet/alerts/clusters.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";

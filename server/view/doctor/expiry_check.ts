@@ -3,7 +3,7 @@
 /** The doctor's check of certificates and keys, with the limits of the notifications. @module */
 
 import { sh } from "../../../base/shell.ts";
-import { type Expiry, expiryFindings } from "../../../controllers/notifications/detect/server.ts";
+import { type Expiry, expiryFindings } from "../../../controllers/fleet/alerts/server.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { PublicKey } from "../../../resources/auth/accounts.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Reason } from "../../../base/reason.ts";
 import { sh } from "../../../base/shell.ts";
-import type { Expiry } from "../../../controllers/notifications/detect/server.ts";
+import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import {

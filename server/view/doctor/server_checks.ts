@@ -2,7 +2,7 @@
 
 /** The doctor's checks of the server itself: its backups, notifications and settings. @module */
 
-import { describeLastBackup } from "../../../controllers/notifications/detect/clusters.ts";
+import { describeLastBackup } from "../../../controllers/fleet/alerts/clusters.ts";
 import { instantMs } from "../../../cosi/resource.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";

@@ -10,7 +10,11 @@
  * @module
  */
 
-import { appliesTo, settingsIn, settingsOfDiff } from "../../../controllers/incident/suspects.ts";
+import {
+  appliesTo,
+  settingsIn,
+  settingsOfDiff,
+} from "../../../controllers/safety/incident/suspects.ts";
 import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";

@@ -2,7 +2,7 @@
 
 /** Builds the row of one machine for the web UI's fleet map and machine table. @module */
 
-import { whyNotFree } from "../../../controllers/allocation/candidates.ts";
+import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
 import {
   type Metadata,
   refOf,

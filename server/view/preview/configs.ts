@@ -8,7 +8,7 @@
  */
 
 import { messageOf } from "../../../base/reason.ts";
-import { clusterConfigVersionController } from "../../../controllers/cluster/cluster_config_version.ts";
+import { clusterConfigVersionController } from "../../../controllers/clusters/cluster_config_version.ts";
 import { planAssignment } from "../../../controllers/config/generate/assignment_plan.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";

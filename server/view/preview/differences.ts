@@ -7,8 +7,11 @@
  */
 
 import { isSameBytes } from "../../../base/bytes.ts";
-import { redactedText } from "../../../controllers/config/apply/config_text.ts";
-import { isApplied, readConfigRisks } from "../../../controllers/risk/config/machine_facts.ts";
+import { redactedText } from "../../../controllers/config/config_text.ts";
+import {
+  isApplied,
+  readConfigRisks,
+} from "../../../controllers/safety/config_risk/machine_facts.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -9,15 +9,15 @@
 
 import { codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
-import { findKubernetesTarget } from "../../../controllers/cluster/kubernetes_target.ts";
-import { readObjectChecks } from "../../../controllers/disruption/object_checks.ts";
+import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
+import { readObjectChecks } from "../../../controllers/safety/disruption/object_checks.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
-import { readDisruptionPolicy } from "../../../controllers/disruption/policy.ts";
+import { readDisruptionPolicy } from "../../../controllers/safety/disruption/policy.ts";
 import {
   HEALTH_CHECK_PRESETS,
   pathOfCheck,

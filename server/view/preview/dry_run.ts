@@ -13,9 +13,9 @@
 
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
-import { redactedText } from "../../../controllers/config/apply/config_text.ts";
-import { findNodeChange } from "../../../controllers/risk/config/machine_facts.ts";
-import { TARGET } from "../../../controllers/talos/target.ts";
+import { redactedText } from "../../../controllers/config/config_text.ts";
+import { findNodeChange } from "../../../controllers/safety/config_risk/machine_facts.ts";
+import { TARGET } from "../../../controllers/shared/talos_target.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";

@@ -8,9 +8,9 @@
  */
 
 import { codeOf } from "../../../base/errors.ts";
-import { findKubernetesTarget } from "../../../controllers/cluster/kubernetes_target.ts";
-import { documentsOf } from "../../../controllers/config/apply/config_text.ts";
-import { summarize } from "../../../controllers/risk/config/summary.ts";
+import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
+import { documentsOf } from "../../../controllers/config/config_text.ts";
+import { summarize } from "../../../controllers/safety/config_risk/summary.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { canonicalAddress } from "../../../lang/ip.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";

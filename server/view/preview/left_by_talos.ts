@@ -2,7 +2,7 @@
 
 /** Names the parts of a configuration change that Talos does not carry out itself. @module */
 
-import { summarizeRedacted } from "../../../controllers/risk/config/summary.ts";
+import { summarizeRedacted } from "../../../controllers/safety/config_risk/summary.ts";
 import { formatTaint, restrictedOf } from "../../../talos/config/node_metadata.ts";
 
 function listRestricted(redacted: string): Set<string> {

@@ -10,7 +10,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { diffArrays } from "diff";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { patchesOf } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
-import { redactedText } from "../../../controllers/config/apply/config_text.ts";
+import { redactedText } from "../../../controllers/config/config_text.ts";
 import { listResources } from "../../../cosi/typed.ts";
 import type { MachineConfigReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";

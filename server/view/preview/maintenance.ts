@@ -8,7 +8,7 @@
  */
 
 import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/image_settings.ts";
-import { upgradeLimitOf } from "../../../controllers/rollout/parallelism.ts";
+import { upgradeLimitOf } from "../../../controllers/safety/rollout/parallelism.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { isLowerVersion } from "../../../lang/version.ts";

@@ -1,22 +1,29 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Predicts which machines join or leave machine sets, with the logic of `controllers/allocation/`.
+ * Predicts which machines join or leave machine sets, with the logic of `controllers/clusters/allocation/`.
  *
  * @module
  */
 
 import { messageOf } from "../../../base/reason.ts";
-import { countMissing, listReturning } from "../../../controllers/allocation/allocation_plan.ts";
-import { findDemand, listMisfits } from "../../../controllers/allocation/candidates.ts";
-import { isHeld, leaveLimit, planDepartures } from "../../../controllers/allocation/departures.ts";
+import {
+  countMissing,
+  listReturning,
+} from "../../../controllers/clusters/allocation/allocation_plan.ts";
+import { findDemand, listMisfits } from "../../../controllers/clusters/allocation/candidates.ts";
+import {
+  isHeld,
+  leaveLimit,
+  planDepartures,
+} from "../../../controllers/clusters/allocation/departures.ts";
 import {
   inLeavingOrder,
   type SetMember,
   setMembersOf,
-} from "../../../controllers/allocation/members.ts";
-import { countedMembers } from "../../../controllers/allocation/replacements.ts";
-import { findSupply, rankOf } from "../../../controllers/allocation/supply.ts";
+} from "../../../controllers/clusters/allocation/members.ts";
+import { countedMembers } from "../../../controllers/clusters/allocation/replacements.ts";
+import { findSupply, rankOf } from "../../../controllers/clusters/allocation/supply.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
@@ -62,7 +69,7 @@ import {
   type PreviewContext,
   readerOf,
 } from "./context.ts";
-import { faultTolerance } from "../../../controllers/etcd/quorum.ts";
+import { faultTolerance } from "../../../controllers/safety/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictMoves } from "./moves.ts";

@@ -2,7 +2,7 @@
 
 /** Predicts which Kubernetes objects the previewed manifest groups would delete. @module */
 
-import { findPruning, listObjects } from "../../../controllers/risk/pruning.ts";
+import { findPruning, listObjects } from "../../../controllers/safety/risk/pruning.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { findDemand, listMisfits } from "../../../controllers/allocation/candidates.ts";
+import { findDemand, listMisfits } from "../../../controllers/clusters/allocation/candidates.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { labelsMatch } from "../../../cosi/state/label_query.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";

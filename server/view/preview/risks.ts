@@ -6,7 +6,7 @@ import {
   assessRisks,
   CLUSTER_ACCEPTANCE,
   type LocatedRisk,
-} from "../../../controllers/risk/risk.ts";
+} from "../../../controllers/safety/risk/risk.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { etcdFaultOf, isEtcdMember } from "../../../controllers/cluster/etcd_health.ts";
-import { canSpareOne } from "../../../controllers/etcd/quorum.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
+import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
+import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -24,8 +24,12 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
-import { hasWaves } from "../../../controllers/rollout/parallelism.ts";
-import { countWaves, type WaveChange, waveLimit } from "../../../controllers/rollout/waves.ts";
+import { hasWaves } from "../../../controllers/safety/rollout/parallelism.ts";
+import {
+  countWaves,
+  type WaveChange,
+  waveLimit,
+} from "../../../controllers/safety/rollout/waves.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 

@@ -25,7 +25,7 @@ import { type ConfigSources, createConfigs } from "./configs.ts";
 import { traceConfig } from "./machine_config.ts";
 import { type Requester, requesterOf, tryChanges } from "./trial.ts";
 import type { PreviewContext } from "./context.ts";
-import { MAX_CHANGES } from "../../../controllers/changes/port.ts";
+import { MAX_CHANGES } from "../../../controllers/shared/change_port.ts";
 
 export interface PreviewOptions extends DryRunOptions, ConfigSources {
   readonly talos: Pick<TalosApi, "tryConfiguration">;

@@ -3,7 +3,7 @@
 /** Authorizes and validates a list of changes on an overlay of the state. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { MAX_CHANGES } from "../../../controllers/changes/port.ts";
+import { MAX_CHANGES } from "../../../controllers/shared/change_port.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";

@@ -13,7 +13,7 @@ import {
   settingsKey,
 } from "../../../controllers/config/image/image_settings.ts";
 import { isUpgradedByUsers } from "../../../controllers/config/generate/known_drift.ts";
-import { driftRisk } from "../../../controllers/risk/config/drift.ts";
+import { driftRisk } from "../../../controllers/safety/config_risk/drift.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
 import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
@@ -26,9 +26,9 @@ import {
   IMAGE_RISK_INPUTS,
   type ImageRiskFacts,
   imageRisksOf,
-} from "../../../controllers/risk/image_change.ts";
-import { PENDING_DOWNGRADES } from "../../../controllers/risk/pending_upgrades.ts";
-import type { Risk } from "../../../controllers/risk/risk.ts";
+} from "../../../controllers/safety/risk/image_change.ts";
+import { PENDING_DOWNGRADES } from "../../../controllers/safety/risk/pending_upgrades.ts";
+import type { Risk } from "../../../controllers/safety/risk/risk.ts";
 import { readInputs } from "../../../cosi/inputs.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -3,8 +3,8 @@
 /** Announces how a rollout tests a change, and what it cannot test. @module */
 
 import { distinctMessages, listedNames } from "../../../base/words.ts";
-import { isDispensable, probeKindsOf } from "../../../controllers/verification/deferred.ts";
-import { isSkipped } from "../../../controllers/verification/results.ts";
+import { isDispensable, probeKindsOf } from "../../../controllers/safety/verification/deferred.ts";
+import { isSkipped } from "../../../controllers/safety/verification/results.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { ProbeKind } from "../../../lang/probe_kinds.ts";

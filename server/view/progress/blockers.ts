@@ -8,8 +8,8 @@ import {
   digestOfGroup,
   failureOfGroup,
 } from "../../../controllers/kubernetes/manifests/group_progress.ts";
-import { awaitingGate } from "../../../controllers/rollout/awaiting_gate.ts";
-import { machineLockOf } from "../../../controllers/rollout/slot_state.ts";
+import { awaitingGate } from "../../../controllers/safety/rollout/awaiting_gate.ts";
+import { machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
 import type { Runtime } from "../../../cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../cosi/engine/waits.ts";
 import type { LiveView, Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";

@@ -7,11 +7,15 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/rollout/machine_set_slots.ts";
-import { hasCanary, hasWaves, upgradeLimitOf } from "../../../controllers/rollout/parallelism.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/rollout/slot_state.ts";
-import { findWaveChange } from "../../../controllers/rollout/wave_change.ts";
-import { countWaves, waveLimit } from "../../../controllers/rollout/waves.ts";
+import { limitOf } from "../../../controllers/safety/rollout/machine_set_slots.ts";
+import {
+  hasCanary,
+  hasWaves,
+  upgradeLimitOf,
+} from "../../../controllers/safety/rollout/parallelism.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
+import { findWaveChange } from "../../../controllers/safety/rollout/wave_change.ts";
+import { countWaves, waveLimit } from "../../../controllers/safety/rollout/waves.ts";
 import { instantMs, type LiveView, type Resource } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";

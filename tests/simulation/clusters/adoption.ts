@@ -11,7 +11,7 @@
 
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
-import { MACHINES_LEFT, planRelease } from "../../../controllers/cluster/release.ts";
+import { MACHINES_LEFT, planRelease } from "../../../controllers/shared/release.ts";
 import { defineController } from "../../../cosi/controller.ts";
 import type { Plan } from "../../../cosi/plan.ts";
 import { refOf } from "../../../cosi/resource.ts";

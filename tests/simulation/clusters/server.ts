@@ -8,18 +8,18 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
-import { machineSetNodeController } from "../../../controllers/allocation/machine_set_node.ts";
-import { createNodePort } from "../../../controllers/allocation/node_port.ts";
-import { clusterBootstrapStatusController } from "../../../controllers/cluster/cluster_bootstrap_status.ts";
-import { clusterMachineController } from "../../../controllers/cluster/cluster_machine.ts";
-import { clusterMachineIdentityController } from "../../../controllers/cluster/cluster_machine_identity.ts";
-import { clusterMachineStatusController } from "../../../controllers/cluster/cluster_machine_status.ts";
-import { clusterStatusController } from "../../../controllers/cluster/cluster_status.ts";
-import { machineSetStatusController } from "../../../controllers/cluster/machine_set_status.ts";
-import { clusterMachineConfigStatusController } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
-import { etcdAuditResultController } from "../../../controllers/etcd/etcd_audit_result.ts";
-import { etcdRosterController } from "../../../controllers/etcd/etcd_roster.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/machine_set_slots.ts";
+import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
+import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
+import { clusterBootstrapStatusController } from "../../../controllers/clusters/cluster_bootstrap_status.ts";
+import { clusterMachineController } from "../../../controllers/clusters/cluster_machine.ts";
+import { clusterMachineIdentityController } from "../../../controllers/clusters/cluster_machine_identity.ts";
+import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
+import { clusterStatusController } from "../../../controllers/clusters/cluster_status.ts";
+import { machineSetStatusController } from "../../../controllers/clusters/machine_set_status.ts";
+import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import { etcdAuditResultController } from "../../../controllers/safety/etcd/etcd_audit_result.ts";
+import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
+import { machineSetSlotsController } from "../../../controllers/safety/rollout/machine_set_slots.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
 import { many, parent } from "../../../cosi/inputs.ts";
@@ -49,8 +49,8 @@ import { Link } from "../../../resources/link/link.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { EMPTY_NODES, endpointOf, kubernetesEvidence } from "../evidence_ports.ts";
 import type { Site, SitePort } from "./site.ts";
-import { NO_BACKUPS } from "../../../controllers/backup/testing.ts";
-import { disruptionControllers } from "../../../controllers/disruption/testing.ts";
+import { NO_BACKUPS } from "../../../controllers/clusters/backup/testing.ts";
+import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
 
 const LOST = new CodedError("unavailable", "No answer");
 

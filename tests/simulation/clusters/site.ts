@@ -8,7 +8,7 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
-import type { ConfigPort } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
+import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -3,8 +3,8 @@
 /** The Talos and Kubernetes APIs of the simulated cluster. Probe pods use the real client. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import type { ConfigPort } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
-import type { UpgradePorts } from "../../../controllers/upgrade/upgrade_calls.ts";
+import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import type { UpgradePorts } from "../../../controllers/lifecycle/upgrade/upgrade_calls.ts";
 import { readNode } from "../../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";

@@ -11,19 +11,19 @@
 import { setImmediate } from "node:timers/promises";
 import { CodedError } from "../../../base/errors.ts";
 import { silentLogger } from "../../../base/log.ts";
-import { clusterMachineStatusController } from "../../../controllers/cluster/cluster_machine_status.ts";
-import { clusterMachineConfigStatusController } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
+import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
+import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
 import { machineJoinConfigController } from "../../../controllers/config/generate/machine_join_config.ts";
-import { clusterRiskStatusController } from "../../../controllers/risk/cluster_risk_status.ts";
-import { machineVolumeStatusController } from "../../../controllers/risk/machine_volume_status.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/machine_set_slots.ts";
-import { machineUpgradeController } from "../../../controllers/upgrade/machine_upgrade.ts";
-import { upgradeRolloutController } from "../../../controllers/upgrade/upgrade_rollout.ts";
-import { clusterCanariesController } from "../../../controllers/verification/cluster_canaries.ts";
-import { configVerificationController } from "../../../controllers/verification/config_verification.ts";
-import { rebootVerificationController } from "../../../controllers/verification/reboot_verification.ts";
+import { clusterRiskStatusController } from "../../../controllers/safety/risk/cluster_risk_status.ts";
+import { machineVolumeStatusController } from "../../../controllers/safety/risk/machine_volume_status.ts";
+import { machineSetSlotsController } from "../../../controllers/safety/rollout/machine_set_slots.ts";
+import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
+import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
+import { clusterCanariesController } from "../../../controllers/safety/verification/cluster_canaries.ts";
+import { configVerificationController } from "../../../controllers/safety/verification/config_verification.ts";
+import { rebootVerificationController } from "../../../controllers/safety/verification/reboot_verification.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { RawResource } from "../../../cosi/state/raw_resource.ts";
@@ -47,7 +47,7 @@ import { Chance } from "../chance.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { Machine } from "./machine.ts";
 import { Nodes } from "./ports.ts";
-import { disruptionControllers } from "../../../controllers/disruption/testing.ts";
+import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";

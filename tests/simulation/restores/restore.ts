@@ -9,10 +9,10 @@
  * @module
  */
 
-import { etcdBackupEncryptionController } from "../../../controllers/backup/etcd_backup_encryption.ts";
-import { etcdBackupStatusController } from "../../../controllers/backup/etcd_backup_status.ts";
-import { etcdRecoveryStatusController } from "../../../controllers/backup/etcd_recovery_status.ts";
-import { clusterBootstrapStatusController } from "../../../controllers/cluster/cluster_bootstrap_status.ts";
+import { etcdBackupEncryptionController } from "../../../controllers/clusters/backup/etcd_backup_encryption.ts";
+import { etcdBackupStatusController } from "../../../controllers/clusters/backup/etcd_backup_status.ts";
+import { etcdRecoveryStatusController } from "../../../controllers/clusters/backup/etcd_recovery_status.ts";
+import { clusterBootstrapStatusController } from "../../../controllers/clusters/cluster_bootstrap_status.ts";
 import { openState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { removeResource } from "../../../cosi/typed.ts";

@@ -10,13 +10,13 @@
 
 import { createHash, X509Certificate } from "node:crypto";
 import { systemClock } from "../../../base/clock.ts";
-import { clusterSecretsController } from "../../../controllers/cluster/cluster_secrets.ts";
-import { talosConfigController } from "../../../controllers/cluster/talos_config.ts";
+import { clusterSecretsController } from "../../../controllers/clusters/cluster_secrets.ts";
+import { talosConfigController } from "../../../controllers/clusters/talos_config.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
-import { clusterSecretsRotationStatusController } from "../../../controllers/rotation/cluster_secrets_rotation_status.ts";
-import { withoutPods } from "../../../controllers/rotation/testing.ts";
-import { secretRotationController } from "../../../controllers/rotation/secret_rotation.ts";
-import { credentialsOf } from "../../../controllers/talos/target.ts";
+import { clusterSecretsRotationStatusController } from "../../../controllers/lifecycle/rotation/cluster_secrets_rotation_status.ts";
+import { withoutPods } from "../../../controllers/lifecycle/rotation/testing.ts";
+import { secretRotationController } from "../../../controllers/lifecycle/rotation/secret_rotation.ts";
+import { credentialsOf } from "../../../controllers/shared/talos_target.ts";
 import { openState } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
 import { readMachineConfig } from "../../../lab/machine_config.ts";

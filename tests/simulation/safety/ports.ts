@@ -3,9 +3,9 @@
 /** The Talos and Kubernetes APIs as one server process calls them: slowly, or in vain. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import type { ConfigPort } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
-import type { DrainPort } from "../../../controllers/disruption/drain.ts";
-import type { EvidencePorts } from "../../../controllers/health/evidence.ts";
+import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import type { DrainPort } from "../../../controllers/safety/disruption/drain.ts";
+import type { EvidencePorts } from "../../../controllers/safety/health/evidence.ts";
 import type { Eviction, KubernetesApi } from "../../../kubernetes/api.ts";
 import { readNode, type Tree } from "../../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";

@@ -8,21 +8,21 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
-import { machineSetNodeController } from "../../../controllers/allocation/machine_set_node.ts";
-import { createNodePort } from "../../../controllers/allocation/node_port.ts";
-import { clusterMachineController } from "../../../controllers/cluster/cluster_machine.ts";
-import { clusterMachineIdentityController } from "../../../controllers/cluster/cluster_machine_identity.ts";
-import { clusterMachineStatusController } from "../../../controllers/cluster/cluster_machine_status.ts";
-import { clusterMachineConfigStatusController } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
-import { disruptionControllers } from "../../../controllers/disruption/testing.ts";
-import { etcdRosterController } from "../../../controllers/etcd/etcd_roster.ts";
-import { healthGateFailureController } from "../../../controllers/incident/health_gate_failure.ts";
-import { clusterRepairStatusController } from "../../../controllers/repair/cluster_repair_status.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/machine_set_slots.ts";
-import { healthCheckController } from "../../../controllers/upgrade/health_check.ts";
-import { machineUpgradeController } from "../../../controllers/upgrade/machine_upgrade.ts";
-import { talosUpgradeStatusController } from "../../../controllers/upgrade/talos_upgrade_status.ts";
-import { upgradeRolloutController } from "../../../controllers/upgrade/upgrade_rollout.ts";
+import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
+import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
+import { clusterMachineController } from "../../../controllers/clusters/cluster_machine.ts";
+import { clusterMachineIdentityController } from "../../../controllers/clusters/cluster_machine_identity.ts";
+import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
+import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
+import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
+import { healthGateFailureController } from "../../../controllers/safety/incident/health_gate_failure.ts";
+import { clusterRepairStatusController } from "../../../controllers/lifecycle/repair/cluster_repair_status.ts";
+import { machineSetSlotsController } from "../../../controllers/safety/rollout/machine_set_slots.ts";
+import { healthCheckController } from "../../../controllers/lifecycle/upgrade/health_check.ts";
+import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
+import { talosUpgradeStatusController } from "../../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";
+import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { noMetrics } from "../../../cosi/engine/metrics.ts";
 import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides which of the machines that were removed from a machine set may start to leave the
+ * cluster.
+ *
+ * A broken machine does not count against the delete strategy and does not wait for other machines,
+ * because it may be what blocks them. The checks here use stored statuses and only avoid a useless
+ * drain. The removal queries etcd again before it removes a member.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../base/reason.ts";
+import { listedNames } from "../../../base/words.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import type { Hold } from "../../../resources/maintenance/hold.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import {
+  describeForceRemoval,
+  OPERATOR_TIMEOUT_MS,
+  withTimeoutNotice,
+} from "../../safety/etcd/overdue.ts";
+import { parallelismOf } from "../../safety/rollout/parallelism.ts";
+import { inLeavingOrder, type SetMember, skipsQueue } from "./members.ts";
+import { isQuorum } from "../../safety/etcd/quorum.ts";
+
+/** The inputs of the decision, besides the machine set. */
+export interface DepartureFacts {
+  readonly members: readonly SetMember[];
+  /** The cluster's etcd has been bootstrapped. */
+  readonly hasEtcd: boolean;
+  /** The machine that got a bootstrap call whose result is not known yet. */
+  readonly starter?: string | undefined;
+  /** Set while the cluster is paused or outside its maintenance windows. */
+  readonly hold?: Pick<Hold, "kind" | "blocker"> | undefined;
+  readonly nowMs: number;
+}
+
+/** The machines that may start to leave, and why the next one may not. */
+export interface Departures {
+  readonly admitted: readonly SetMember[];
+  readonly reason: Reason | undefined;
+}
+
+/** How many working machines may leave at once. */
+export function leaveLimit({ metadata, spec }: Resource<typeof MachineSet>): number {
+  if (isControlPlane(metadata)) return 1;
+  return parallelismOf(spec.deleteStrategy, spec.deleteStrategyConfig) ?? Infinity;
+}
+
+/** Whether a machine counts against the delete strategy. An unready worker may still run pods. */
+export function countsAgainstLimit(set: Resource<typeof MachineSet>, member: SetMember): boolean {
+  return isControlPlane(set.metadata) ? !skipsQueue(member) : member.isConnected;
+}
+
+/**
+ * Whether a pause or a closed maintenance window blocks the removal. Broken machines ignore
+ * windows.
+ */
+export function isHeld(member: SetMember, { hold }: Pick<DepartureFacts, "hold">): boolean {
+  return hold !== undefined && (!skipsQueue(member) || hold.kind === "pause");
+}
+
+/** Admits as many removed machines as the delete strategy and etcd allow. */
+export function planDepartures(
+  set: Resource<typeof MachineSet>,
+  facts: DepartureFacts,
+): Departures {
+  const { members } = facts;
+  const removed = inLeavingOrder(
+    set,
+    members.filter(({ membership }) => membership === "removed"),
+  );
+  const isEmptied = sizeOf(set) === 0 &&
+    members.every(({ membership }) => membership !== "staying");
+  // A user who removes all control planes accepts the loss of etcd.
+  if (isControlPlane(set.metadata) && isEmptied && facts.hold === undefined) {
+    return { admitted: removed, reason: undefined };
+  }
+  const busy = members.filter(({ membership, isConnected }) =>
+    membership === "leaving" && isConnected
+  )
+    .map(({ id }) => id);
+  const admitted: SetMember[] = [];
+  let reason: Reason | undefined;
+  for (const member of removed) {
+    const elapsedMs = facts.nowMs - instantMs(member.node.metadata.updated);
+    const forEtcd = (why: Reason | undefined) =>
+      why === undefined || elapsedMs < OPERATOR_TIMEOUT_MS
+        ? why
+        : OperationReason.ControlPlaneRemovalStalled(
+          withTimeoutNotice(elapsedMs, why.message, describeForceRemoval(member.id)),
+        );
+    const blocker = isHeld(member, facts)
+      ? facts.hold?.blocker
+      : member.id === facts.starter
+      ? forEtcd(
+        EtcdReason.WaitingForEtcd(
+          `etcd may have been started on ${member.id}, so the machine cannot leave until the bootstrap result is known`,
+        ),
+      )
+      : countsAgainstLimit(set, member) && busy.length >= leaveLimit(set)
+      ? OperationReason.WaitingToLeave(listedNames(busy))
+      : isControlPlane(set.metadata) && facts.hasEtcd
+      ? forEtcd(whyNeeded(member, admitted, facts))
+      : undefined;
+    reason ??= blocker;
+    if (blocker !== undefined) continue;
+    admitted.push(member);
+    if (member.isConnected) busy.push(member.id);
+  }
+  return { admitted, reason };
+}
+
+/** Why removing this control plane now would endanger etcd or the Kubernetes API. */
+function whyNeeded(
+  member: SetMember,
+  admitted: readonly SetMember[],
+  { members }: DepartureFacts,
+): Reason | undefined {
+  const others = members.filter((other) =>
+    other !== member && other.membership !== "leaving" && !admitted.includes(other)
+  );
+  const successorCandidates = others.filter(({ etcd }) => etcd !== "none");
+  if (successorCandidates.length === 0) {
+    const names = others.length === 0 ? "" : `: ${listedNames(others.map(({ id }) => id))}`;
+    return EtcdReason.EtcdQuorumAtRisk(
+      `etcd would be lost, because no other control plane has joined it${names}; ` +
+        "connect one, or add another machine to the set",
+    );
+  }
+  const { isReady, servesApi = isReady } = member;
+  if (skipsQueue(member) && !servesApi) return undefined;
+  const unhealthy = successorCandidates.filter(({ etcd }) => etcd === "unhealthy").map(({ id }) =>
+    id
+  );
+  if (!isQuorum(successorCandidates.length - unhealthy.length, successorCandidates.length)) {
+    return EtcdReason.EtcdQuorumAtRisk(
+      `etcd would lose its quorum without ${member.id}: bring ${
+        listedNames(unhealthy)
+      } back, or remove that first`,
+    );
+  }
+  // A control plane that is to leave later counts only if none stays.
+  const staying = successorCandidates.filter(({ membership }) => membership === "staying");
+  const successors = others.some(({ membership }) => membership === "staying")
+    ? staying
+    : successorCandidates;
+  if (!servesApi || successors.some(({ healthGateReason }) => !healthGateReason)) return undefined;
+  const details = successors.map(({ id, healthGateReason }) => `${id}: ${healthGateReason}`);
+  return OperationReason.WaitingForControlPlaneHandover(
+    `${member.id} keeps serving the Kubernetes API until a remaining control plane has passed ` +
+      `the health gate (${listedNames(details) || "none has joined etcd"})`,
+  );
+}

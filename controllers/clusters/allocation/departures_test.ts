@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, strictEqual } from "node:assert/strict";
+import { messageOf } from "../../../base/reason.ts";
+import { fakeResource } from "../../../cosi/testing.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { type DepartureFacts, planDepartures } from "./departures.ts";
+import type { SetMember } from "./members.ts";
+
+const PLANES = fakeResource(MachineSet, "p", {}, { labels: { [LABEL_CONTROL_PLANE_ROLE]: "" } });
+const WORKERS = fakeResource(MachineSet, "w", {});
+const BY_TWO = fakeResource(MachineSet, "w", {
+  deleteStrategyConfig: { rolling: { maxParallelism: 2 } },
+});
+const OF_CLASS = fakeResource(
+  MachineSet,
+  "p",
+  { machineAllocation: { machineCount: 1 } },
+  PLANES.metadata,
+);
+
+/**
+ * `a` stays, `a-` is removed, `a>` leaves; `!` is off, `?` is unhealthy, `+` is not in etcd yet;
+ * `~` is ready but has not passed the health gate, `*` is not ready but serves the API;
+ * `^` is ready but serves none.
+ */
+function memberOf(word: string): SetMember {
+  const id = word.charAt(0);
+  return {
+    id,
+    node: fakeResource(MachineSetNode, id, {}),
+    membership: word.includes("-") ? "removed" : word.includes(">") ? "leaving" : "staying",
+    isConnected: !word.includes("!"),
+    isReady: !/[!?+*]/.test(word),
+    healthGateReason: word.includes("~") ? "kube-apiserver has not started" : "",
+    ...(word.includes("*") ? { servesApi: true } : {}),
+    ...(word.includes("^") ? { servesApi: false } : {}),
+    isLocked: false,
+    etcd: word.includes("+") ? "none" : /[!?]/.test(word) ? "unhealthy" : "healthy",
+  };
+}
+
+Deno.test("planDepartures() admits machines by the delete strategy, quorum and health gate", () => {
+  const cases:
+    readonly (readonly [typeof PLANES, string, string, RegExp, Partial<DepartureFacts>?])[] = [
+      [WORKERS, "a- b- c-", "cba", /^$/],
+      [WORKERS, "a- b-?", "b", /closed/, {
+        hold: { kind: "window", blocker: RolloutReason.OutsideMaintenanceWindow("closed") },
+      }],
+      [WORKERS, "a- b-?", "", /paused/, {
+        hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
+      }],
+      [BY_TWO, "a-? b- c-", "ac", /a, c leave first/],
+      [BY_TWO, "a> b>! c- d- e-!", "ed", /leave first/],
+      [PLANES, "a b- c-", "c", /leave first/],
+      [PLANES, "a b> c-?", "c", /^$/],
+      [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
+      [PLANES, "a- b+", "", /etcd would be lost.*: b/],
+      [PLANES, "a b! c-", "", /^needs a person.*bring b back.*release c".*keys/, { nowMs: 1e10 }],
+      [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
+      [PLANES, "a-+ b+", "", /may have been started on a/, { hasEtcd: false, starter: "a" }],
+      [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],
+      [PLANES, "a- b-", "ba", /^$/],
+      [PLANES, "a~ c-", "", /c keeps serving.*a: kube-apiserver has not started/],
+      [PLANES, "a~ c-", "", /c keeps serving/, { nowMs: 601_000 }],
+      [PLANES, "a~ b- c-", "", /keeps serving/],
+      [PLANES, "a~ c-*", "", /c keeps serving/],
+      [PLANES, "a~ b c-", "c", /^$/],
+      [PLANES, "a~ b~ c-?", "c", /^$/],
+      [BY_TWO, "a> b> c-?", "", /leave first/],
+      [PLANES, "a- b-", "", /paused/, {
+        hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
+      }],
+      [PLANES, "a b c-", "c", /^$/, { nowMs: 1e10 }],
+      [
+        PLANES,
+        "a b! c-",
+        "",
+        /^etcd would lose its quorum without c: bring b back, or remove that first$/,
+      ],
+      [OF_CLASS, "a> b-?", "", /has joined it; connect one/],
+      [OF_CLASS, "a- b-", "b", /leave first/],
+      [PLANES, "a b! c-^", "", /lose its quorum/],
+      [PLANES, "a~ c-^", "c", /^$/],
+    ];
+  for (const [set, words, expected, why, change] of cases) {
+    const members = words.split(" ").map(memberOf);
+    const { admitted, reason } = planDepartures(set, {
+      members,
+      hasEtcd: true,
+      nowMs: 0,
+      ...change,
+    });
+    strictEqual(admitted.map(({ id }) => id).join(""), expected, words);
+    match(messageOf(reason), why, words);
+    strictEqual(
+      reason?.code === "ControlPlaneRemovalStalled",
+      /^needs a person/.test(messageOf(reason)),
+      words,
+    );
+  }
+});

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The controller that allocates machines to machine sets and decides when removed machines may
+ * leave.
+ *
+ * @module
+ */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  lookup,
+  many,
+  one,
+  parent,
+  type ReaderOf,
+  unread,
+} from "../../../cosi/inputs.ts";
+import { instantMs, type Metadata, type Resource } from "../../../cosi/resource.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
+import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { OBSERVED_SOURCES } from "../../shared/observed.ts";
+import {
+  type AllocationFacts,
+  countMissing,
+  type NodeChange,
+  planAllocation,
+  type RemovalStage,
+} from "./allocation_plan.ts";
+import { CANDIDATE_INPUTS, findDemand, listMisfits } from "./candidates.ts";
+import { type SetMember, setMembersOf } from "./members.ts";
+import type { NodePort } from "./node_port.ts";
+import { replacementsOf } from "./replacements.ts";
+import { findSupply, type Supply } from "./supply.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../safety/health/gate.ts";
+import { withHealth } from "./member_health.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { wasConfigured } from "../../config/install/installation_plan.ts";
+import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+
+const INPUTS = {
+  classes: unread(every(MachineClass)),
+  nodes: many(MachineSetNode, LABEL_MACHINE_SET),
+  machines: many(ClusterMachine, LABEL_MACHINE_SET),
+  statuses: many(ClusterMachineStatus, LABEL_MACHINE_SET),
+  inventories: unread(many(MachineStatus, LABEL_MACHINE_SET)),
+  provided: unread(many(MachineStatus, LABEL_MACHINE_REQUEST_SET)),
+  version: unread(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
+  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
+  health: HEALTH_SOURCES,
+  observed: OBSERVED_SOURCES,
+  current: one(MachineSetAllocation),
+  ...CANDIDATE_INPUTS,
+};
+
+/** The controller's dependencies. */
+export interface AllocationPorts extends HealthPorts {
+  readonly nodes: NodePort;
+  /**
+   * How long allocation from a class waits after a set or an explicit node of the cluster was
+   * created, in ms. A template is applied resource by resource, and the machines that it names must
+   * stay free.
+   */
+  readonly settleMs?: number;
+}
+
+const SETTLE_MS = 1_500;
+
+/** Creates the controller that scales machine sets. */
+export function machineSetNodeController(ports: AllocationPorts): Controller {
+  const gate = createHealthGate(ports);
+  return defineController({
+    name: "cluster.MachineSetNodeController",
+    primary: MachineSet,
+    inputs: INPUTS,
+    output: MachineSetAllocation,
+    // Two sets must not allocate the same machine.
+    concurrency: 1,
+    gather: async (set, reader, { inputs, signal }) => {
+      const facts = await gatherAllocationFacts(set, inputs, reader, ports);
+      const hasEtcd = facts.hasEtcd && isControlPlane(set.metadata) &&
+        set.metadata.phase === "running";
+      const checking = { hasEtcd, gate, reader, signal };
+      const members = await withHealth(facts.members, checking);
+      return { ...facts, members };
+    },
+    plan: planAllocation,
+    act: async (_set, changes) => {
+      // Every write must have finished before the next plan counts the nodes.
+      const results = await Promise.allSettled(
+        changes.map((change) => applyNodeChange(ports.nodes, change)),
+      );
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    },
+    // Older releases stored nodes that this controller owns. Release them, so that they can be
+    // deleted.
+    finalize: async (_set, { facts: { nodes } }) => {
+      for (const node of nodes) if (node.metadata.owner !== "") await ports.nodes.edit(node, {});
+    },
+  });
+}
+
+function applyNodeChange(nodes: NodePort, change: NodeChange): Promise<void> {
+  if (change.kind === "create") return nodes.create(change.id, change.marks);
+  const { kind, node, marks = {} } = change;
+  return nodes.edit(node, kind === "edit" ? marks : { ...marks, phase: "tearingDown" });
+}
+
+async function gatherAllocationFacts(
+  set: Resource<typeof MachineSet>,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+  { clock, settleMs = SETTLE_MS }: AllocationPorts,
+): Promise<AllocationFacts> {
+  const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
+  const members = setMembersOf(nodes, machines, statuses, clock.nowMs());
+  const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
+  const demand = await findDemand(set, reader);
+  const count = lock === undefined ? countMissing(set, members) : 0;
+  const writtenMs = await lastWrittenMs(set, members, reader);
+  const nowMs = clock.nowMs();
+  // The absolute value keeps a clock that was set back from blocking allocation.
+  const unsettledMs = Math.max(0, settleMs - Math.abs(nowMs - writtenMs));
+  let supply: Supply = { free: [], shortage: "" };
+  if (count > 0 && unsettledMs === 0) {
+    supply = demand === undefined
+      ? { free: [], shortage: `machine class "${allocationOf(set)?.name}" does not exist` }
+      : await findSupply(set, { demand, count, former: current?.spec.former ?? [] }, reader);
+  }
+  const taken = new Set<string>();
+  for (const { named } of replacementsOf(members)) {
+    if (await reader.find(MachineSetNode, named) !== undefined) taken.add(named);
+  }
+  return {
+    members,
+    removals: await readRemovals(members, reader),
+    current,
+    lock,
+    supply,
+    taken,
+    unsettledMs,
+    nowMs,
+    hold: findHold(inputs.maintenance?.spec, nowMs),
+    misfits: demand === undefined ? [] : await listMisfits(demand, reader),
+    hasEtcd: bootstrap?.spec.bootstrapped === true,
+    starter: bootstrap?.spec.bootstrapped === false ? bootstrap.spec.etcdMachines[0] : undefined,
+  };
+}
+
+async function readRemovals(
+  members: readonly SetMember[],
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<Map<string, RemovalStage>> {
+  const stages = new Map<string, RemovalStage>();
+  for (const { id, membership, node } of members) {
+    const machine = membership === "leaving" && isRemovalCancelable(node.metadata) &&
+      await reader.find(ClusterMachine, id);
+    if (!machine) continue;
+    const status = await reader.find(ClusterMachineConfigStatus, id);
+    const { isCleared = false, step = RemovalStep.NONE } = status?.spec.removal ?? {};
+    // A release that outlived its removal would skip the guards of the next one.
+    const isReleased = await reader.find(NodeForceDestroyRequest, id) !== undefined;
+    const isPast = isCleared || isReleased || machine.metadata.phase !== "running" ||
+      !wasConfigured(status);
+    stages.set(id, isPast ? "cleared" : step > RemovalStep.DRAIN ? "drained" : "draining");
+  }
+  return stages;
+}
+
+/** The time of the last client write that the next allocation could conflict with. */
+async function lastWrittenMs(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<number> {
+  const isFromClass = ({ metadata }: SetMember["node"]): boolean =>
+    LABEL_FROM_CLASS in metadata.labels;
+  const latest = (times: readonly Metadata["created"][]): number =>
+    times.reduce((high, time) => Math.max(high, instantMs(time)), -Infinity);
+  if (allocationOf(set) === undefined) {
+    const nodes = members.filter(({ membership }) => membership === "staying").map((
+      { node },
+    ) => node);
+    return latest(
+      nodes.some(isFromClass) ? [set, ...nodes].map(({ metadata }) => metadata.updated) : [],
+    );
+  }
+  if (countMissing(set, members) === 0) return -Infinity;
+  const labels = { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" };
+  const named = (await reader.list(MachineSetNode, { labels })).filter((node) =>
+    !isFromClass(node)
+  );
+  return latest(
+    [...await reader.list(MachineSet, { labels }), ...named].map(({ metadata }) =>
+      metadata.created
+    ),
+  );
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Describes the machines of a machine set, and orders them for scale-down. @module */
+
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import type { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  ANNOTATION_LEAVE_FIRST,
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_MAY_DRAIN,
+  ANNOTATION_MAY_LEAVE,
+  ANNOTATION_REPLACE,
+  LABEL_CONNECTED,
+} from "../../../resources/labels.ts";
+import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
+import { storedCondition } from "../../safety/health/condition.ts";
+
+/** A MachineSetNode with the state of its machine. */
+export interface SetMember {
+  readonly id: string;
+  readonly node: Resource<typeof MachineSetNode>;
+  /** `removed` waits for permission to leave; `leaving` has that permission. */
+  readonly membership: "staying" | "removed" | "leaving";
+  readonly isConnected: boolean;
+  readonly isReady: boolean;
+  /** It reports that it is not ready, but not for long enough to be broken. */
+  readonly isUnsettled?: boolean;
+  readonly isLocked: boolean;
+  readonly etcd: "none" | "healthy" | "unhealthy";
+  /**
+   * Why the machine has not passed the health gate; empty if it has. Absent if no machine is
+   * leaving.
+   */
+  readonly healthGateReason?: string;
+  /** Whether its own API server is ready. Known only for a reachable control plane that is to leave. */
+  readonly servesApi?: boolean;
+}
+
+/** Joins the nodes of a set with their machines and statuses. */
+export function setMembersOf(
+  nodes: readonly Resource<typeof MachineSetNode>[],
+  machines: readonly Resource<typeof ClusterMachine>[],
+  statuses: readonly Resource<typeof ClusterMachineStatus>[],
+  nowMs: number,
+): SetMember[] {
+  const phases = new Map(machines.map(({ metadata }) => [metadata.id, metadata.phase]));
+  const statusById = new Map(statuses.map((status) => [status.metadata.id, status]));
+  return nodes.map((node) => {
+    const { id, phase, annotations } = node.metadata;
+    const status = phases.has(id) ? statusById.get(id) : undefined;
+    const mayLeave = ANNOTATION_MAY_DRAIN in annotations || ANNOTATION_MAY_LEAVE in annotations ||
+      phases.get(id) !== "running";
+    return {
+      id,
+      node,
+      membership: phase === "running" ? "staying" : mayLeave ? "leaving" : "removed",
+      isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
+      isReady: status?.spec.ready === true,
+      isUnsettled: status?.spec.unreadySince !== undefined &&
+        storedCondition(status.spec, nowMs) === "unknown",
+      isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
+      etcd: etcdOf(status),
+    };
+  });
+}
+
+/**
+ * Whether a machine passes the queue of its set: it is broken, or unreachable. The guards then read
+ * an unreachable machine's Lease, and hold it like a healthy one unless that has expired.
+ */
+export function skipsQueue({ isReady, isUnsettled }: SetMember): boolean {
+  return !isReady && !isUnsettled;
+}
+
+function etcdOf(status: Resource<typeof ClusterMachineStatus> | undefined): SetMember["etcd"] {
+  if (status === undefined || !isEtcdMember(status)) return "none";
+  return etcdFaultOf(status) === "" ? "healthy" : "unhealthy";
+}
+
+/**
+ * The scale-down order: machines annotated to leave first, disconnected, not ready, marked for
+ * replacement, no longer matching the class. Within each group the newest machine is first.
+ */
+export function inLeavingOrder(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  misfits: readonly string[] = [],
+): SetMember[] {
+  const named = new Set(
+    set.metadata.annotations[ANNOTATION_LEAVE_FIRST]?.toLowerCase().split(/[\s,;]+/),
+  );
+  const unfit = new Set(misfits);
+  const rankOf = ({ id, node, isConnected, isReady }: SetMember): number =>
+    [
+      named.has(id),
+      !isConnected,
+      !isReady,
+      ANNOTATION_REPLACE in node.metadata.annotations,
+      unfit.has(id),
+      true,
+    ].indexOf(true);
+  return members.toSorted((a, b) =>
+    rankOf(a) - rankOf(b) ||
+    instantMs(b.node.metadata.created) - instantMs(a.node.metadata.created) ||
+    (a.id < b.id ? 1 : -1)
+  );
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Backs up a cluster's etcd on schedule or on request.
+ *
+ * The status is not persisted: after a server start or a change of the backup location, the time of
+ * the last backup is read from the location. Expired backups are deleted only right after a new
+ * backup was verified.
+ *
+ * @module
+ */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type FactsOf, one } from "../../../cosi/inputs.ts";
+import { type Plan, wait } from "../../../cosi/plan.ts";
+import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
+import {
+  backupIntervalMs,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+  whyScheduleIsOff,
+} from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import type { Retention } from "./retention.ts";
+import {
+  DEFAULT_INTERVAL,
+  dueMs,
+  followsDefault,
+  isFromFuture,
+  removeExpired,
+  retryMs,
+} from "./schedule.ts";
+import {
+  BACKUP_TARGET,
+  type BackupPorts,
+  FIRST_BACKUP,
+  openBackupTarget,
+  saveMember,
+  TRANSFER_MS,
+} from "./backup_target.ts";
+import {
+  describe,
+  hasData,
+  isVoting,
+  type ListedMachine,
+  listMachines,
+  MACHINE_SOURCES,
+  type ReachableMachine,
+  survey,
+} from "./survey.ts";
+
+/** How long etcd may take to start after the bootstrap, with the pull of its image, in ms. */
+const ETCD_START_MS = 10 * 60_000;
+
+const INPUTS = {
+  backupTarget: BACKUP_TARGET,
+  current: one(EtcdBackupStatus),
+  manual: one(EtcdManualBackup),
+  bootstrap: one(ClusterBootstrapStatus),
+  recovery: one(EtcdRecoveryStatus),
+  firstBackup: FIRST_BACKUP,
+  sources: MACHINE_SOURCES,
+  serverInterval: DEFAULT_INTERVAL,
+};
+
+interface BackupFacts extends FactsOf<typeof INPUTS> {
+  readonly nowMs: number;
+  /** Identifies the backup location; empty if none is configured. */
+  readonly place: string;
+  /** The control planes; read only while a backup runs. */
+  readonly controlPlanes: readonly ListedMachine[];
+}
+
+type Ports = BackupPorts & { readonly retention: Retention };
+
+export function etcdBackupStatusController(ports: Ports): Controller {
+  return defineController({
+    name: "backup.EtcdBackupStatusController",
+    actsWhileReadOnly: true,
+    primary: Cluster,
+    inputs: INPUTS,
+    output: EtcdBackupStatus,
+    concurrency: 8,
+    actTimeoutMs: TRANSFER_MS,
+    gather: async ({ metadata }, reader, { inputs: { backupTarget, current } }) => ({
+      nowMs: ports.clock.nowMs(),
+      place: (backupTarget && ports.findArchive(backupTarget.bucket)?.place) ?? "",
+      controlPlanes: current?.spec.status === Status.Running
+        ? await listMachines(metadata.id, "controlPlanes", reader)
+        : [],
+    }),
+    plan: planEtcdBackupStatus,
+    act: async (cluster, action, { facts, signal }) => {
+      try {
+        return await (action === "list"
+          ? findLast(ports, facts, signal)
+          : backUp(ports, cluster, facts, signal));
+      } catch (error) {
+        // Clients read the outcome from the status, and the schedule says when to try again.
+        const lastBackupAttempt = timestampFromMs(ports.clock.nowMs());
+        return { status: Status.Error, error: formatError(error), lastBackupAttempt };
+      }
+    },
+  });
+}
+
+function planEtcdBackupStatus(
+  cluster: Resource<typeof Cluster>,
+  { backupTarget, current, manual, bootstrap, recovery, serverInterval, place, nowMs }: BackupFacts,
+): Plan<typeof EtcdBackupStatus, "list" | "backUp"> {
+  const off = whyScheduleIsOff(cluster.spec);
+  const warning = off === undefined ? undefined : BackupReason.EtcdBackupScheduleDisabled(off);
+  if (backupTarget === undefined) {
+    return warning ? wait(warning) : { kind: "destroy", reason: "no backup was asked for" };
+  }
+  const annotations = current?.metadata.annotations ?? {};
+  const write = {
+    kind: "write",
+    labels: { [LABEL_CLUSTER]: cluster.metadata.id },
+    annotations,
+  } as const;
+  if (current?.spec.status === Status.Running) {
+    const spec = { ...current.spec, status: Status.Ok, error: "" };
+    return { ...write, spec, action: "backUp", retryAfterMs: 0 };
+  }
+  const inherited = serverInterval && place !== "" && followsDefault(cluster)
+    ? { defaultInterval: serverInterval }
+    : {};
+  if (current?.spec.location !== place || isFromFuture(current.spec, nowMs)) {
+    return { ...write, spec: { location: place, ...inherited }, action: "list", retryAfterMs: 0 };
+  }
+  const { defaultInterval: _, ...stored } = current.spec;
+  const spec = { ...stored, ...inherited };
+  const begin = {
+    ...write,
+    spec: { ...spec, status: Status.Running, lastBackupAttempt: timestampFromMs(nowMs) },
+    retryAfterMs: 0,
+  };
+  const request = manual?.metadata.phase === "running" &&
+    String(writtenMs(manual.metadata));
+  if (request && request !== annotations[ANNOTATION_BACKUP_REQUEST]) {
+    return { ...begin, annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request } };
+  }
+  const intervalMs = backupIntervalMs(cluster.spec, spec);
+  if (warning !== undefined) return { ...write, spec, waiting: warning };
+  if (intervalMs < 1000) return { ...write, spec };
+  const waiting = ClusterReason.WaitingForDependency("etcd to run before the next backup");
+  if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) return { ...write, spec, waiting };
+  const isPostponed = spec.status === Status.Unknown && spec.lastBackupAttempt !== undefined;
+  const earliestMs = isPostponed || spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;
+  const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
+  if (retryAfterMs <= 0) return begin;
+  if (isPostponed) return { ...write, spec, retryAfterMs, waiting };
+  return {
+    ...write,
+    spec,
+    retryAfterMs,
+    ...(spec.error ? { waiting: BackupReason.EtcdBackupFailed(spec.error) } : {}),
+  };
+}
+
+async function findLast(ports: Ports, { backupTarget, nowMs }: BackupFacts, signal: AbortSignal) {
+  const [archive, { uuid }] = openBackupTarget(ports, backupTarget);
+  // Ignore backups dated in the future, so that they do not postpone the next backup.
+  const last = (await archive.list(uuid, signal)).find(({ createdMs }) => createdMs <= nowMs);
+  const time = last && timestampFromMs(last.createdMs);
+  return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
+}
+
+/** Talos answers the bootstrap before etcd runs, so the first scheduled backup comes too early. */
+function mayWaitForEtcd({ bootstrap, current, manual, nowMs }: BackupFacts): boolean {
+  return manual === undefined && current?.spec.lastBackupTime === undefined &&
+    bootstrap !== undefined && Math.abs(nowMs - writtenMs(bootstrap.metadata)) < ETCD_START_MS;
+}
+
+async function backUp(
+  ports: Ports,
+  cluster: Resource<typeof Cluster>,
+  facts: BackupFacts,
+  signal: AbortSignal,
+) {
+  const [archive, { uuid }] = openBackupTarget(ports, facts.backupTarget);
+  const sources = await findSources(ports, facts, signal).catch((error) => {
+    if (!mayWaitForEtcd(facts)) throw error;
+  });
+  if (sources === undefined) return { status: Status.Unknown };
+  const failures: unknown[] = [];
+  for (const source of sources) {
+    const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal).catch((
+      error,
+    ) => void failures.push(error));
+    if (saved === undefined) continue;
+    const lastBackupTime = timestampFromMs(saved.createdMs);
+    const needed = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
+    const error = await removeExpired(ports, archive, { ...saved, uuid }, signal, needed);
+    return { lastBackupTime, error };
+  }
+  throw failures[0];
+}
+
+/**
+ * The best etcd member to back up from, and one fallback. Followers are preferred over the leader.
+ */
+async function findSources(
+  { etcdDisk }: Ports,
+  { controlPlanes, recovery }: BackupFacts,
+  signal: AbortSignal,
+): Promise<ReachableMachine[]> {
+  if (isRecovering(recovery)) {
+    throw new CodedError("unavailable", "Cannot back up etcd: it is being restored");
+  }
+  const seen = await survey(
+    etcdDisk,
+    controlPlanes.filter(({ id }) => !recovery?.spec.stale.includes(id)),
+    signal,
+  );
+  const rank = ({ member }: ReachableMachine): number =>
+    2 * Number(member?.hasAlarms) + Number(member?.id === member?.leader);
+  const sources = seen.filter(hasData).filter(isVoting).sort((a, b) => rank(a) - rank(b));
+  if (sources.length > 0) return sources.slice(0, 2);
+  const why = seen.map(describe).join("; ") || "the cluster has no control plane";
+  throw new CodedError("unavailable", `Cannot back up etcd: no member has a quorum: ${why}`);
+}

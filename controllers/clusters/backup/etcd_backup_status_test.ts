@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import type { Archive } from "../../../backups/archive.ts";
+import { systemClock } from "../../../base/clock.ts";
+import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
+import {
+  EtcdBackupEncryption,
+  EtcdBackupStatus,
+  EtcdManualBackup,
+} from "../../../resources/backup/etcd_backups.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
+import { etcdBackupStatusController } from "./etcd_backup_status.ts";
+import { NO_BACKUPS } from "./testing.ts";
+
+const EMPTY: Partial<Archive> = { place: "here", list: () => Promise.resolve([]) };
+
+function controllerAfter(minutes: number) {
+  return etcdBackupStatusController({
+    ...NO_BACKUPS,
+    clock: { ...systemClock, nowMs: () => systemClock.nowMs() + minutes * 60_000 },
+    findArchive: () => EMPTY as Archive,
+    retention: { last: 0, daily: 0, weekly: 0, monthly: 0 },
+  });
+}
+
+/** Creates a cluster that was just bootstrapped, and whose etcd does not run. */
+async function bootstrap(harness: Harness): Promise<void> {
+  await harness.create(ClusterUUID, "c", { uuid: "u" });
+  await harness.create(ClusterSecret, "c", {});
+  await harness.create(EtcdBackupEncryption, "c", {});
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await harness.create(Cluster, "c", {
+    backupConfiguration: { enabled: true, interval: { seconds: 3600n } },
+  });
+}
+
+function untilFailed(harness: Harness): Promise<unknown> {
+  return harness.eventually(EtcdBackupStatus, "c", ({ spec }) => {
+    strictEqual(spec.status, Status.Error);
+    match(spec.error, /no member has a quorum/);
+  });
+}
+
+Deno.test("the first scheduled backup waits ten minutes for etcd to start, and then fails", async () => {
+  const controller = controllerAfter(0);
+  await using harness = startHarness(controller);
+  await bootstrap(harness);
+  const { spec } = await harness.eventually(
+    EtcdBackupStatus,
+    "c",
+    ({ spec }) => ok(spec.lastBackupAttempt && spec.status !== Status.Running),
+  );
+  deepStrictEqual([spec.status, spec.error], [Status.Unknown, ""]);
+  await harness.eventuallyWaits(controller.name, "c");
+  await harness.restart(controllerAfter(11));
+  await untilFailed(harness);
+});
+
+Deno.test("a requested backup fails at once while etcd starts", async () => {
+  await using harness = startHarness(controllerAfter(0));
+  await bootstrap(harness);
+  await harness.create(EtcdManualBackup, "c", {});
+  await untilFailed(harness);
+});

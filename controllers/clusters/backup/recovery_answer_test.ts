@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match } from "node:assert/strict";
+import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
+import type { SurveyedMachine } from "./survey.ts";
+
+/** Machines a, b, c…: a state, or the raft index of a member, negative where it has a quorum. */
+type Planes = readonly (SurveyedMachine["state"] | number)[];
+
+function ask(
+  planes: Planes,
+  request: SpecInit<typeof EtcdRecovery>,
+  more: Partial<RequestFacts> = {},
+) {
+  const seen = planes.map((state, at): SurveyedMachine => {
+    const id = "abcde".charAt(at);
+    const listed = {
+      id,
+      sinceMs: 0,
+      isLeaving: false,
+      knownMember: 0n,
+      target: { machineId: id, address: "", boot: "" },
+    };
+    if (state === "away") return { ...listed, state, why: "off" };
+    if (typeof state === "string") return { ...listed, state };
+    const member = { id: 1n, isLearner: false, hasAlarms: false, version: "", members: [] };
+    return {
+      ...listed,
+      state: "data",
+      member: { ...member, leader: BigInt(state < 0), raftIndex: BigInt(Math.abs(state)) },
+    };
+  });
+  const { spec } = fakeResource(EtcdRecovery, "one", request);
+  return answerRequest(fakeResource(Cluster, "one", {}), spec, {
+    seen,
+    isBootstrapped: true,
+    stale: [],
+    ...more,
+  });
+}
+
+Deno.test("answerRequest() picks the member with the newest data, and never a stale one", () => {
+  const answers = [
+    ask([5, 9, "empty"], {}),
+    ask([5, 9, "empty"], {}, { stale: ["b"] }),
+    ask([5, "data", "away"], { source: "b", without: ["c"] }),
+    ask([-5], { snapshot: "s", noCopy: true }),
+  ];
+  deepStrictEqual(answers.map(({ source, answer }) => [source, ...answer.problems]), [
+    ["b"],
+    ["a"],
+    ["b"],
+    [""],
+  ]);
+});
+
+Deno.test("answerRequest() refuses requests that could lose data", () => {
+  const cases = [
+    [ask([-5, -5, "empty"], {}), /has its quorum/],
+    [ask([5, "away", "away"], { without: ["b"] }), /--without c$/],
+    [ask([5, "data", "empty"], {}), /choose one with --from/],
+    [ask([5, "starting", "empty"], {}), /still starting: b/],
+    [ask(["empty"], {}), /restore a backup/],
+    [ask([5], { source: "x" }), /not a control plane of this cluster: x/],
+    [ask([-5, "away", "away"], { snapshot: "s", without: ["b", "c"] }), /etcd still runs on b, c/],
+    [ask([-5], { snapshot: "s" }, { storeError: "damaged" }), /damaged/],
+  ] as const;
+  for (const [{ answer }, why] of cases) {
+    match(answer.problems.join("; "), why);
+    deepStrictEqual(answer.steps, []);
+  }
+});

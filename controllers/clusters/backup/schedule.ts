@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Decides when a backup is due, and deletes expired ones: for clusters and for the server. @module */
+
+import { createHash } from "node:crypto";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { Archive } from "../../../backups/archive.ts";
+import { type Clock, earliestMs } from "../../../base/clock.ts";
+import { formatError } from "../../../base/errors.ts";
+import { derived, every } from "../../../cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
+import { expiredBackups, type Retention } from "./retention.ts";
+
+/** The times in the status of a cluster's or the server's backups. */
+interface History {
+  readonly lastBackupTime?: Timestamp | undefined;
+  readonly lastBackupAttempt?: Timestamp | undefined;
+}
+
+/**
+ * A scheduled etcd backup starts up to this much early. That spreads the clusters' backups.
+ *
+ * @limit Clusters
+ */
+const JITTER_MS = 10 * 60_000;
+/** A scheduled backup that failed is tried again after this time, in ms. */
+const RETRY_MS = 5 * 60_000;
+/** The retry delay without any backup, because etcd may just be starting, in ms. */
+const FIRST_RETRY_MS = 60_000;
+
+/** The server's `etcdBackup.defaultInterval`. */
+export const DEFAULT_INTERVAL = derived(
+  { all: every(FeaturesConfig) },
+  ({ all }) => all[0]?.spec.etcdBackupSettings?.defaultInterval,
+);
+
+/** Whether a cluster leaves its schedule to the server. */
+export function followsDefault({ metadata, spec }: Resource<typeof Cluster>): boolean {
+  return !spec.backupConfiguration?.enabled && whyScheduleIsOff(spec) === undefined &&
+    settingsOf(metadata).defaultBackups;
+}
+
+/** When the next scheduled backup is due, in Unix ms. */
+export function dueMs(id: string, history: History, intervalMs: number): number {
+  const lastMs = instantMs(history.lastBackupTime);
+  const share = createHash("sha256").update(`${id} ${lastMs}`).digest().readUInt16BE() / 2 ** 16;
+  return lastMs + intervalMs - Math.floor(share * Math.min(JITTER_MS, intervalMs / 6));
+}
+
+/** The earliest time of the attempt after a failed one, in Unix ms. */
+export function retryMs(history: History, intervalMs: number): number {
+  const pauseMs = history.lastBackupTime === undefined ? FIRST_RETRY_MS : RETRY_MS;
+  return instantMs(history.lastBackupAttempt) + Math.min(intervalMs, pauseMs);
+}
+
+/** Whether a time comes from a clock that was ahead. It must not postpone the next backup. */
+export function isFromFuture(history: History, nowMs: number): boolean {
+  return [history.lastBackupTime, history.lastBackupAttempt]
+    .some((time) => instantMs(time) > nowMs + JITTER_MS);
+}
+
+/**
+ * Deletes the backups that have expired, right after a new one was verified.
+ *
+ * @returns Why that failed; empty if it did not.
+ */
+export async function removeExpired(
+  { clock, retention }: { readonly clock: Clock; readonly retention: Retention },
+  archive: Archive,
+  saved: { readonly uuid: string; readonly createdMs: number },
+  signal: AbortSignal,
+  needed: readonly (string | undefined)[] = [],
+): Promise<string> {
+  try {
+    const all = await archive.list(saved.uuid, signal);
+    for (const name of expiredBackups(all, retention, saved.createdMs, earliestMs(clock))) {
+      if (!needed.includes(name)) await archive.remove(saved.uuid, name, signal);
+    }
+    return "";
+  } catch (error) {
+    return `The backup succeeded, but expired backups could not be deleted: ${formatError(error)}`;
+  }
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reports the description and health of each infrastructure provider, creates its join secret, and
+ * cleans up its resources when it is deleted.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type FactsOf, many, one, unread } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import {
+  ANNOTATION_PROVIDER_ORIGIN,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_STATIC_PROVIDER,
+} from "../../../resources/labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../../resources/link/join_config.ts";
+import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
+import {
+  InfraProvider,
+  InfraProviderCombinedStatus,
+  InfraProviderHealthStatus,
+  InfraProviderStatus,
+} from "../../../resources/provider/infra_provider.ts";
+import { MachineRequest } from "../../../resources/provider/machine_request.ts";
+import { ProviderReason } from "../../../resources/reasons/provider.ts";
+import type { TeardownPort } from "../../shared/teardown_port.ts";
+
+/** Creates and deletes the credentials and other resources of a provider. */
+export interface ProviderPort {
+  /** Creates the join secret of a provider that was created through the API. */
+  enrol(id: string): Promise<void>;
+  /** Deletes the provider's account, join secret and resources. */
+  dismiss(id: string): Promise<void>;
+}
+
+/**
+ * A provider without a heartbeat for this long is disconnected. That is three heartbeats of the
+ * SDK.
+ *
+ * @limit Machines
+ */
+const SILENT_MS = 90_000;
+
+const INPUTS = {
+  status: one(InfraProviderStatus),
+  health: one(InfraProviderHealthStatus),
+  secret: one(ProviderJoinConfig),
+  requests: unread(many(MachineRequest, LABEL_INFRA_PROVIDER_ID)),
+  machines: unread(many(InfraMachine, LABEL_INFRA_PROVIDER_ID)),
+};
+
+interface ProviderFacts extends FactsOf<typeof INPUTS> {
+  readonly nowMs: number;
+  /** The number of machines that a retired provider still has; absent for other providers. */
+  readonly left: number | undefined;
+}
+
+export function combinedStatusController(
+  { clock, providers, teardown }: {
+    readonly clock: Pick<Clock, "nowMs">;
+    readonly providers: ProviderPort;
+    readonly teardown: TeardownPort;
+  },
+): Controller {
+  return defineController({
+    name: "provider.CombinedStatusController",
+    primary: InfraProvider,
+    inputs: INPUTS,
+    output: InfraProviderCombinedStatus,
+    gather: async ({ metadata: { id } }, reader, { inputs }) => {
+      const own = { labels: { [LABEL_INFRA_PROVIDER_ID]: id } };
+      const left = providerOriginOf(inputs.secret) === "retired"
+        ? (await reader.list(MachineRequest, own)).length +
+          (await reader.list(InfraMachine, own)).length
+        : undefined;
+      return { nowMs: clock.nowMs(), left };
+    },
+    plan: planCombinedStatus,
+    act: ({ metadata: { id } }, action, { signal }) =>
+      action === "enrol" ? providers.enrol(id) : teardown.tearDown(InfraProvider, [id], { signal }),
+    finalize: ({ metadata }) => providers.dismiss(metadata.id),
+  });
+}
+
+function planCombinedStatus(
+  { metadata: { id } }: Resource<typeof InfraProvider>,
+  { status, health, secret, nowMs, left }: ProviderFacts,
+): Plan<typeof InfraProviderCombinedStatus, "enrol" | "remove"> {
+  // Uses the server's timestamps, because the provider's clock may be wrong. On creation the client
+  // sets `updated`.
+  const beat = health?.metadata.version === 1 ? health.metadata.created : health?.metadata.updated;
+  const goodForMs = Number(beat?.seconds ?? 0n) * 1000 + SILENT_MS - nowMs;
+  const connected = health !== undefined && goodForMs > 0;
+  const { name = "", description = "", icon = "", version = "" } = status?.spec ?? {};
+  const error = health?.spec.error ?? "";
+  const waiting = left
+    ? ProviderReason.ProviderBeingRemoved(left)
+    : connected
+    ? error !== "" && ProviderReason.ProviderError(id, error)
+    : status === undefined
+    ? ProviderReason.ProviderNeverConnected(id)
+    : ProviderReason.ProviderDisconnected(id, error);
+  return {
+    kind: "write",
+    spec: {
+      name,
+      description,
+      icon,
+      version,
+      health: { connected, error, initialized: status !== undefined },
+    },
+    labels: status && LABEL_STATIC_PROVIDER in status.metadata.labels
+      ? { [LABEL_STATIC_PROVIDER]: "" }
+      : {},
+    annotations: { [ANNOTATION_PROVIDER_ORIGIN]: providerOriginOf(secret) },
+    ...(secret === undefined ? { action: "enrol" } : left === 0 ? { action: "remove" } : {}),
+    ...(waiting && { waiting }),
+    ...(connected ? { retryAfterMs: goodForMs } : {}),
+  };
+}

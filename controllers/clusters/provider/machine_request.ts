@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keeps the number of MachineRequests that a MachineRequestSet asks for.
+ *
+ * A request whose machine is in a cluster is never removed here. Of the others, failed requests are
+ * removed first, then requests without a machine, newest first. Names are never reused, because a
+ * name is part of a join token and may remain on an abandoned machine.
+ *
+ * @module
+ */
+
+import { create, equals } from "@bufbuild/protobuf";
+import { createHash } from "node:crypto";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  lookup,
+  many,
+  named,
+  quiet,
+  type ReaderOf,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Desired, PlanMany } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { MachineRequestStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_RELEASED,
+  LABEL_REQUEST_IN_USE,
+} from "../../../resources/labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../../resources/link/join_config.ts";
+import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
+import {
+  MachineRequest,
+  MachineRequestSet,
+  MachineRequestStatus,
+} from "../../../resources/provider/machine_request.ts";
+import { ProviderReason } from "../../../resources/reasons/provider.ts";
+import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
+import type { Clock } from "../../../base/clock.ts";
+
+type RequestSet = Resource<typeof MachineRequestSet>;
+
+const INPUTS = {
+  requests: quiet(many(MachineRequest, LABEL_MACHINE_REQUEST_SET)),
+  statuses: quiet(many(MachineRequestStatus, LABEL_MACHINE_REQUEST_SET)),
+  machines: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST_SET),
+  nodes: lookup(MachineSetNode),
+  secret: named(ProviderJoinConfig, ({ spec }: RequestSet) => spec.providerId),
+  secrets: unread(every(ProviderJoinConfig)),
+};
+
+/** Ordered from the first to be removed to the last. */
+const PROGRESS_ORDER = ["failed", "pending", "made", "released", "joined", "used"] as const;
+
+interface RequestProgress {
+  readonly request: Resource<typeof MachineRequest>;
+  readonly progress: (typeof PROGRESS_ORDER)[number];
+}
+
+interface RequestsFacts extends FactsOf<typeof INPUTS> {
+  readonly running: readonly RequestProgress[];
+  readonly salt: string;
+  /** A machine was just released, so the desired count may be about to decrease. */
+  readonly isSettling: boolean;
+}
+
+const SETTLE_MS = 3_000;
+
+export function machineRequestController(
+  { newUuid, clock }: { readonly clock: Pick<Clock, "nowMs">; readonly newUuid: () => string },
+): Controller {
+  return defineController({
+    name: "provider.MachineRequestController",
+    primary: MachineRequestSet,
+    inputs: INPUTS,
+    outputs: MachineRequest,
+    primaryLabel: LABEL_MACHINE_REQUEST_SET,
+    gather: async (_set, reader, { inputs }) => ({
+      running: await gatherProgress(inputs, reader),
+      salt: newUuid(),
+      isSettling: inputs.machines.some(({ metadata: { labels, updated } }) =>
+        LABEL_RELEASED in labels &&
+        Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS
+      ),
+    }),
+    plan: planMachineRequests,
+  });
+}
+
+async function gatherProgress(
+  { requests, statuses, machines }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<RequestProgress[]> {
+  const known = new Map<string | undefined, RequestProgress["progress"]>();
+  for (const { metadata: { id }, spec } of statuses) {
+    // Only the status links the request to a machine that was deleted and has joined again.
+    const node = await reader.find(MachineSetNode, spec.id.toLowerCase());
+    if (node?.metadata.phase === "running") known.set(id, "used");
+    else if (spec.stage === Stage.PROVISIONED) known.set(id, "made");
+    else if (spec.stage === Stage.FAILED || spec.error !== "") known.set(id, "failed");
+  }
+  for (const { metadata: { id, labels } } of machines) {
+    const request = labels[LABEL_MACHINE_REQUEST];
+    // The label lags behind the MachineSetNode.
+    const isUsed = known.get(request) === "used" || LABEL_REQUEST_IN_USE in labels ||
+      (await reader.find(MachineSetNode, id))?.metadata.phase === "running";
+    known.set(request, isUsed ? "used" : LABEL_RELEASED in labels ? "released" : "joined");
+  }
+  return requests.filter(({ metadata }) => metadata.phase === "running" && metadata.owner !== "")
+    .map((request) => ({ request, progress: known.get(request.metadata.id) ?? "pending" }));
+}
+
+function planMachineRequests(
+  set: RequestSet,
+  { running, salt, secret, isSettling }: RequestsFacts,
+): PlanMany<typeof MachineRequest> {
+  const { $typeName: _, providerId, machineCount, ...fields } = set.spec;
+  const spec = create(MachineRequest.schema, fields);
+  const isOfMachineSet = set.metadata.owner !== "";
+  const useful = running.filter(({ request, progress }) => {
+    if (progress === "released") return !isOfMachineSet;
+    // After the user corrects the set's spec, requests without a machine are created again.
+    return progress === "used" || progress === "joined" ||
+      request.metadata.labels[LABEL_INFRA_PROVIDER_ID] === providerId &&
+        equals(MachineRequest.schema, request.spec, spec);
+  }).sort(byKeepPriority);
+  // A machine set that lacks machines may be allocating any joined machine right now, so keep
+  // those.
+  const isChoosing = isOfMachineSet &&
+    useful.filter(({ progress }) => progress === "used").length < machineCount;
+  const outputs = new Map<string, Desired<typeof MachineRequest>>();
+  for (const [at, { request, progress }] of useful.entries()) {
+    if (at >= machineCount && progress !== "used" && !(isChoosing && progress === "joined")) {
+      continue;
+    }
+    const { id, labels, annotations } = request.metadata;
+    outputs.set(id, { spec: request.spec, labels, annotations });
+  }
+  if (outputs.size > machineCount) {
+    return {
+      kind: "write",
+      outputs,
+      waiting: ProviderReason.WaitingToDeprovision(
+        `${outputs.size - machineCount} of ${outputs.size} machines`,
+      ),
+    };
+  }
+  if (
+    outputs.size < machineCount && (secret === undefined || providerOriginOf(secret) === "retired")
+  ) {
+    return {
+      kind: "write",
+      outputs,
+      waiting: ProviderReason.ProviderNotFound(providerId),
+    };
+  }
+  if (isSettling) return { kind: "write", outputs, retryAfterMs: 1_000 };
+  const labels = {
+    ...(isOfMachineSet ? membershipLabels(set.metadata.labels) : {}),
+    [LABEL_INFRA_PROVIDER_ID]: providerId,
+  };
+  for (let at = 0; outputs.size < machineCount; at++) {
+    const id = requestName(set.metadata.id, `${salt} ${at}`);
+    if (!outputs.has(id)) outputs.set(id, { spec, labels });
+  }
+  return { kind: "write", outputs };
+}
+
+function byKeepPriority(left: RequestProgress, right: RequestProgress): number {
+  const createdAt = ({ request }: RequestProgress) =>
+    Number(request.metadata.created?.seconds ?? 0n);
+  return PROGRESS_ORDER.indexOf(right.progress) - PROGRESS_ORDER.indexOf(left.progress) ||
+    createdAt(left) - createdAt(right);
+}
+
+/** Generates a request name. It is a DNS label, because providers use it as the hostname. */
+function requestName(set: string, salt: string): string {
+  const suffix = createHash("sha256").update(salt).digest("hex").slice(0, 8);
+  return `${set.toLowerCase().slice(0, 54)}-${suffix}`.replace(/[^a-z0-9]+/g, "-").replace(
+    /^-/,
+    "",
+  );
+}

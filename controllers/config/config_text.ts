@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Parses and redacts machine configurations. @module */
+
+import { isDeepStrictEqual } from "node:util";
+import { codeOf } from "../../base/errors.ts";
+import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
+import { hashSecrets, type SecretHashes } from "../../talos/config/effects/secret_hashes.ts";
+import { readSettings } from "../../talos/config/effects/settings.ts";
+import { redactConfig } from "../../talos/config/redact.ts";
+import { secretsHeaderOf } from "../../talos/config/secret_values.ts";
+
+/** Every reconcile of a machine with a pending change needs the same redacted text again. */
+const REDACTED = new WeakMap<Uint8Array, string>();
+
+/** Redacts the secrets of a configuration. Returns an empty string if it cannot be parsed. */
+export function redactedText(config: Uint8Array): string {
+  const text = REDACTED.get(config) ?? redact(config);
+  REDACTED.set(config, text);
+  return text;
+}
+
+/** Redacts a machine's text, which has the values of secrets where the generated one has them. */
+export function redactedRunningText(running: string, generated: Uint8Array): string {
+  const header = secretsHeaderOf(new TextDecoder().decode(generated));
+  return redact(new TextEncoder().encode(header + running));
+}
+
+const HASHES = new WeakMap<Uint8Array, SecretHashes>();
+
+/** The keyed hashes of the settings that {@linkcode redactedText} hides. */
+export function secretHashesOf(config: Uint8Array): SecretHashes {
+  const hashes = HASHES.get(config) ??
+    hashSecrets(new TextDecoder().decode(config), readSettings(redactedText(config)));
+  HASHES.set(config, hashes);
+  return hashes;
+}
+
+function redact(config: Uint8Array): string {
+  try {
+    return redactConfig(new TextDecoder().decode(config));
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return "";
+  }
+}
+
+/** Parses a configuration. Returns `undefined` if it is invalid. */
+export function documentsOf(text: string): readonly ConfigDocument[] | undefined {
+  try {
+    return parseDocuments(text);
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+  }
+}
+
+/** Compares parsed documents, because Talos may format a configuration differently. */
+export function isSameConfig(left: string, right: string): boolean {
+  if (left === right) return true;
+  const [present, wanted] = [documentsOf(left), documentsOf(right)];
+  const values = (documents: readonly ConfigDocument[]) => documents.map(({ value }) => value);
+  return present !== undefined && wanted !== undefined &&
+    isDeepStrictEqual(values(present), values(wanted));
+}

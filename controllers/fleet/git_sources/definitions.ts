@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads the cluster templates and the resources of a checkout. Other YAML files, such as patches and
+ * manifests, are applied only through a template. Unrelated files need not be valid YAML.
+ *
+ * @module
+ */
+
+import { CodedError, codeOf, detailOf, formatError } from "../../../base/errors.ts";
+import type { Reason } from "../../../base/reason.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import type { Checkout } from "../../../git/checkout.ts";
+import { fieldOf, isSops, mayHideDefinition } from "../../../lang/sops/detect.ts";
+import type { SopsFile } from "../../../lang/sops/file.ts";
+import { decodeLeniently, decodeText } from "../../../lang/text_encoding.ts";
+import type { YamlNode, YamlText } from "../../../lang/yaml/node.ts";
+import { parseYaml } from "../../../lang/yaml/parse.ts";
+import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../../resources/notifications/notifications.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { readDocuments } from "../../../resources/text/document.ts";
+import { keyOf } from "../../../templates/existing.ts";
+import { faultsOf } from "../../../templates/faults.ts";
+import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
+import { isTemplate } from "../../../templates/parse.ts";
+import {
+  type FileSelection,
+  findDoubts,
+  looksLikeDefinition,
+  selectFiles,
+} from "./file_selection.ts";
+import { describeManaged, type FileError, type Managed } from "./ownership.ts";
+
+/** A cluster with its template, or a single resource. */
+export type Definition =
+  & Managed
+  & { readonly line: number }
+  & ({ readonly template: RenderedTemplate } | { readonly draft: ResourceDraft });
+
+/** The definitions of a checkout and the paths of its files, or why it must not be applied. */
+export type Contents =
+  | {
+    readonly definitions: readonly Definition[];
+    readonly files: ReadonlySet<string>;
+    readonly ignored: readonly FileError[];
+    readonly doubts: ReadonlyMap<string, string>;
+  }
+  | { readonly reason: Reason; readonly errors?: readonly FileError[] };
+
+/** How a source reads a commit. */
+export interface ReadOptions extends FileSelection {
+  /** The keys for SOPS files, as in a key file; "" if the source has none. */
+  readonly ageKey: string;
+  /** What the source manages already. */
+  readonly inventory: readonly Managed[];
+}
+
+/** No GitSource: a commit could choose any account, and read any repository with its credentials. */
+const RESOURCE_TYPES: readonly string[] = [
+  MachineClass,
+  AccessPolicy,
+  NotificationTarget,
+  NotificationSilence,
+  StagedUpgradeConfig,
+].map(({ type }) => type);
+
+/** Templates can render to far more than their own size. Each resource counts 1 KiB extra. */
+const MAX_RENDERED_BYTES = 128 << 20;
+
+/**
+ * Reads the selected YAML files.
+ *
+ * @throws CodedError `resourceExhausted` past a limit of the whole checkout.
+ */
+export async function readDefinitions(
+  checkout: Checkout,
+  options: ReadOptions,
+  signal: AbortSignal,
+): Promise<Contents> {
+  const { path, inventory } = options;
+  let files: string[];
+  try {
+    files = selectFiles(checkout, options);
+  } catch (error) {
+    if (codeOf(error) !== "notFound" && codeOf(error) !== "invalidArgument") throw error;
+    return { reason: GitSourceReason.GitCommitInvalid(`the path ${formatError(error)}`) };
+  }
+  const definitions = new Map<string, Definition>();
+  const [errors, ignored]: [FileError[], FileError[]] = [[], []];
+  const defining = new Set(inventory.map(({ file }) => file));
+  let bytes = 0;
+  for (const file of files) {
+    await longLoops.pause();
+    signal.throwIfAborted();
+    const found = await readFile(checkout, file, options.ageKey).catch((error) => {
+      const isUnrelated = detailOf(error, "isUnrelated") && !defining.has(file);
+      (isUnrelated ? ignored : errors).push(...errorsOf(file, error));
+      return [];
+    });
+    for (const definition of found) {
+      const earlier = definitions.get(keyOf(definition));
+      if (earlier === undefined) definitions.set(keyOf(definition), definition);
+      else {
+        const message = `${earlier.file}:${earlier.line} already defines ${
+          describeManaged(earlier)
+        }`;
+        errors.push({ file, line: definition.line, message });
+      }
+      const drafts = "template" in definition ? definition.template.resources : [definition.draft];
+      for (const { protoSpec } of drafts) bytes += 1024 + protoSpec.length;
+    }
+    if (bytes > MAX_RENDERED_BYTES) {
+      throw new CodedError("resourceExhausted", "the rendered commit is larger than 128 MiB");
+    }
+  }
+  if (errors.length > 0) {
+    const count = errors.length === 1 ? "an error" : `${errors.length} errors`;
+    return { errors, reason: GitSourceReason.GitCommitInvalid(`the commit has ${count}`) };
+  }
+  if (definitions.size > 0) {
+    const [read, missing] = [
+      new Set(files),
+      inventory.filter((each) => !definitions.has(keyOf(each))),
+    ];
+    const unparsed = new Set(ignored.map(({ file }) => file));
+    const doubts = await findDoubts(checkout, path, missing, { read, ignored: unparsed });
+    return { definitions: [...definitions.values()], files: read, ignored, doubts };
+  }
+  const detail = `"${path || "."}" has no cluster template or resource` +
+    (options.include.length + options.exclude.length > 0 ? " that the patterns select" : "");
+  return { reason: GitSourceReason.GitCommitInvalid(detail) };
+}
+
+function errorsOf(file: string, error: unknown): readonly FileError[] {
+  if (!(error instanceof CodedError)) throw error;
+  const faults = faultsOf(error);
+  if (faults.length > 0) return faults;
+  const [line, problem] = [detailOf(error, "line"), error.details.problem ?? error.details.reason];
+  const message = typeof problem === "string" ? problem : formatError(error.cause ?? error);
+  return [{ file, line: typeof line === "number" ? line : 0, message }];
+}
+
+/** Other tools have files with a `metadata.id` or a `metadata.type` too. */
+function isResource(node: YamlNode): boolean {
+  if (node.kind !== "map" || fieldOf(node, "apiVersion") !== undefined) return false;
+  const { length } = ["type", "id"].filter((key) => fieldOf(fieldOf(node, "metadata"), key));
+  return length === 2 || length === 1 && fieldOf(node, "spec") !== undefined;
+}
+
+/** The error for a file that is not YAML has the detail `isUnrelated` unless it looks like ours. */
+function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: YamlText } {
+  try {
+    const text = decodeText(bytes, file, { keepsUtf8Bom: true });
+    return isTemplate(text) ? { text } : { text, yaml: parseYaml(text) };
+  } catch (error) {
+    if (!(error instanceof CodedError) || looksLikeDefinition(decodeLeniently(bytes))) throw error;
+    throw new CodedError(error.code, error.message, {
+      details: { ...error.details, isUnrelated: true },
+    });
+  }
+}
+
+async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
+  const { decryptSops } = await import("../../../lang/sops/decrypt.ts");
+  const advice = 'give the source that key with "batuta ctl source create --replace --age-key"';
+  return await decryptSops(text, { read: () => ageKey, advice });
+}
+
+async function readFile(checkout: Checkout, file: string, ageKey: string): Promise<Definition[]> {
+  const read = (path: string) => decodeText(checkout.read(path), path, { keepsUtf8Bom: true });
+  const { text, yaml } = parseFile(checkout.read(file), file);
+  if (yaml === undefined) {
+    const directory = file.replace(/[^/]*$/, "");
+    const readFile = (path: string) => read(path.startsWith("/") ? path : directory + path);
+    const decrypt = (text: string) => decryptWith(ageKey, text);
+    const template = await loadTemplate({ file, text, readFile, decrypt });
+    const cluster = template.resources.find(({ metadata }) => metadata.type === Cluster.type);
+    const line = cluster?.source.line ?? 1;
+    return [{ type: Cluster.type, id: template.cluster, file, line, template }];
+  }
+  const lines = yaml.roots.flatMap(({ node }) => node.kind === "seq" ? node.items : [node])
+    .filter(isResource)
+    .map(({ offset }) => yaml.position(offset).line);
+  const isEncrypted = lines.length > 0 && isSops(text);
+  if (isEncrypted || mayHideDefinition(text)) {
+    throw new CodedError(
+      "invalidArgument",
+      "SOPS can encrypt only the files that a template names, not the template or resources",
+      // The type of a fully encrypted file is unknown, and the file may belong to another tool.
+      { details: { isUnrelated: !looksLikeDefinition(text) } },
+    );
+  }
+  if (lines.length === 0) return [];
+  return readDocuments(text, file).map((draft, index) => {
+    const { type, id } = draft.metadata;
+    const line = lines[index] ?? 0;
+    if (RESOURCE_TYPES.includes(type)) return { type, id, file, line, draft };
+    const message = "a git source applies only cluster templates, machine classes, the access " +
+      `policy, notification targets, silences and staged upgrades, not ${type}`;
+    throw new CodedError("invalidArgument", message, { details: { line } });
+  });
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Selects the files of a commit that a source reads, and notices a definition that has only dropped
+ * out of that selection.
+ *
+ * @module
+ */
+
+import ignore from "ignore";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import type { Checkout } from "../../../git/checkout.ts";
+import { mayHideDefinition } from "../../../lang/sops/detect.ts";
+import { decodeLeniently } from "../../../lang/text_encoding.ts";
+import { keyOf } from "../../../templates/existing.ts";
+import { looksLikeTemplate } from "../../../templates/parse.ts";
+import type { Managed } from "./ownership.ts";
+
+/** A directory or file, and patterns as in `.gitignore` that are relative to it. */
+export interface FileSelection {
+  readonly path: string;
+  readonly include: readonly string[];
+  readonly exclude: readonly string[];
+}
+
+function isYaml(file: string): boolean {
+  return /\.ya?ml$/i.test(file);
+}
+
+/** The YAML files to read. A path that is a file is read whatever the patterns are. */
+export function selectFiles(
+  checkout: Checkout,
+  { path, include, exclude }: FileSelection,
+): string[] {
+  const matcherOf = (patterns: readonly string[]) => {
+    const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(patterns);
+    return (file: string) => rules.ignores(file.slice(path === "" ? 0 : path.length + 1));
+  };
+  const isIncluded = matcherOf(include);
+  return checkout.list(path, exclude.length > 0 ? matcherOf(exclude) : undefined).filter((file) =>
+    isYaml(file) && (include.length === 0 || file === path || isIncluded(file))
+  );
+}
+
+/** Whether a text, which need not be valid YAML, seems to be a template or to have resources. */
+export function looksLikeDefinition(text: string): boolean {
+  return looksLikeTemplate(text) ||
+    /\btype["']?[ \t]*:[ \t]*["']?\w{1,99}\.(?:omni\.sidero\.dev|batuta\.altlinux\.org)\b/i.test(
+      text,
+    );
+}
+
+function namesIn(text: string): Set<string> {
+  const pairs = text.matchAll(/\b(?:name|id)["']?[ \t]*:[ \t]*["']?([^\s"',}]+)/g);
+  return new Set(Array.from(pairs, ([, name = ""]) => name));
+}
+
+/**
+ * Says for each missing resource, by its key, why it may not have been removed on purpose.
+ *
+ * @param read The selected files.
+ * @param ignored Those of them that are not YAML, or are encrypted.
+ */
+export async function findDoubts(
+  checkout: Checkout,
+  path: string,
+  missing: readonly Managed[],
+  { read, ignored }: { readonly read: ReadonlySet<string>; readonly ignored: ReadonlySet<string> },
+): Promise<Map<string, string>> {
+  const doubts = new Map<string, string>();
+  const note = (doubt: string, test: (managed: Managed) => boolean): void => {
+    for (const managed of missing) {
+      if (!doubts.has(keyOf(managed)) && test(managed)) doubts.set(keyOf(managed), doubt);
+    }
+  };
+  for (const { file } of missing.filter(({ file }) => !read.has(file) && checkout.hasFile(file))) {
+    note(
+      `${file} still exists, outside the source's path or patterns`,
+      (each) => each.file === file,
+    );
+  }
+  if (doubts.size === missing.length) return doubts;
+  try {
+    for (const file of checkout.list(path).filter(isYaml)) {
+      if (read.has(file) && !ignored.has(file) || !checkout.hasFile(file)) continue;
+      await longLoops.pause();
+      const text = decodeLeniently(checkout.read(file));
+      if (mayHideDefinition(text)) note(`the encrypted file ${file} may define it`, () => true);
+      if (!ignored.has(file) && !looksLikeDefinition(text)) continue;
+      const [names, state] = [namesIn(text), ignored.has(file) ? "invalid" : "excluded"];
+      note(`the ${state} file ${file} names it`, ({ id }) => names.has(id));
+    }
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    note(`the excluded files cannot be searched for it: ${formatError(error)}`, () => true);
+  }
+  return doubts;
+}

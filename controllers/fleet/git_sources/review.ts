@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Plans the differences of a git source with its account, and applies those without a hold. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { StateView } from "../../../cosi/typed.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { changeMessageOf } from "../../../templates/change_messages.ts";
+import type { TemplateChange } from "../../../templates/template_change.ts";
+import { type Actor, type ChangePort, MAX_CHANGES } from "../../shared/change_port.ts";
+import type { Difference } from "./differences.ts";
+import { findHolds, type Permission } from "./holds.ts";
+
+interface Ports {
+  readonly changes: ChangePort;
+  readonly state: StateView;
+}
+
+/** The differences with their holds, and the plan of the changes that may be written. */
+export interface Review {
+  readonly differences: readonly Difference[];
+  readonly diffs: ReadonlyMap<TemplateChange, string>;
+  readonly allowed: readonly TemplateChange[];
+  readonly fingerprint: string;
+}
+
+/** After a conflict, the engine compares again at once. */
+function checkCurrent(state: StateView, changes: readonly TemplateChange[]): void {
+  const isStale = changes.some(({ verb, resource: { metadata } }) =>
+    verb === "update" && metadata.version > 0 &&
+    state.peek(metadata)?.metadata.version !== metadata.version
+  );
+  if (isStale) throw new CodedError("conflict", "A resource changed during the sync");
+}
+
+/** Plans again without the held differences until the rest is valid by itself. */
+export async function reviewDifferences(
+  { changes, state }: Ports,
+  differences: readonly Difference[],
+  permission: Permission,
+  actor: Actor,
+  earlier?: Review,
+): Promise<Review> {
+  const diffs = new Map(earlier?.diffs);
+  while (true) {
+    const open = differences.filter(({ hold, changes }) => !hold && changes.length > 0);
+    const allowed = open.flatMap(({ changes }) => changes);
+    if (open.length === 0) return { differences, diffs, allowed, fingerprint: "" };
+    if (allowed.length > MAX_CHANGES) {
+      const reason = GitSourceReason.GitLimitExceeded(
+        `the commit needs ${allowed.length} changes, more than the limit of ${MAX_CHANGES}`,
+      );
+      differences = differences.map((each) =>
+        open.includes(each) ? { ...each, hold: { reason } } : each
+      );
+      continue;
+    }
+    const plan = await changes.plan(allowed.map(changeMessageOf), actor);
+    if (plan.preview?.problems.length) checkCurrent(state, allowed);
+    allowed.forEach((change, index) => diffs.set(change, plan.resources[index]?.diff ?? ""));
+    // A commit that replaces a cluster must not delete the old one while the new one is refused.
+    const allowDestructive = permission.allowDestructive && !differences.some(({ hold }) => hold);
+    const holds = findHolds(open, plan, { ...permission, allowDestructive });
+    if (!holds.some(Boolean)) return { differences, diffs, allowed, fingerprint: plan.fingerprint };
+    differences = differences.map((each) => ({
+      ...each,
+      hold: each.hold ?? holds[open.indexOf(each)],
+    }));
+  }
+}
+
+/** Writes exactly the reviewed plan. Returns why writing stopped, if it did. */
+export async function applyReview(
+  { changes, state }: Ports,
+  { allowed, fingerprint }: Review,
+  actor: Actor,
+): Promise<string | undefined> {
+  const { plan, failure } = await changes.apply(allowed.map(changeMessageOf), actor, {
+    fingerprint,
+  });
+  const problem = plan?.preview?.problems[0] ?? failure;
+  if (problem !== undefined) checkCurrent(state, allowed);
+  return problem?.text;
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Derives the status of a git source and its next action.
+ *
+ * The inventory lists a resource before its first write. A sync that is interrupted therefore still
+ * owns the resources that it created, and the next sync writes the rest. In the same way, the status
+ * takes a cluster from a staged upgrade before the sync changes its versions.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../base/reason.ts";
+import type { Write } from "../../../cosi/plan.ts";
+import type {
+  GitSourceConfig,
+  GitSourceStatusSpec,
+} from "../../../proto/gen/batuta/git_source_pb.ts";
+import { originOf } from "../../../resources/config/credentials.ts";
+import { intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
+import type { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { hasChanged } from "../../../resources/rules.ts";
+import { keyOf } from "../../../templates/existing.ts";
+import type { Difference } from "./differences.ts";
+import { confirmationOf } from "./holds.ts";
+import { describeManaged, type FileError } from "./ownership.ts";
+import type { Revision } from "./repository.ts";
+import type { Review } from "./review.ts";
+import type { UpgradePlan } from "./upgrades.ts";
+
+/** A commit with its review, or with the reason why it has none. */
+export interface SyncFacts extends Revision {
+  readonly before: GitSourceStatusSpec;
+  readonly nowMs: number;
+  readonly review?: Review;
+  readonly upgrade?: UpgradePlan;
+}
+
+type Fields = Omit<
+  Extract<Write<typeof GitSourceStatus>["spec"], { $typeName?: undefined }>,
+  "$typeName"
+>;
+
+/** Syncs again once the status is stored, or applies a review. `ifFailed` then overrides the status. */
+export type SyncAction = "repeat" | { readonly review: Review; readonly ifFailed: Fields };
+
+const MAX_LISTED = 100;
+const MAX_MESSAGE_LENGTH = 2_000;
+/** The size of the diffs of one list, in characters. */
+const MAX_DIFFS_LENGTH = 128 << 10;
+/** The longest wait after a write or a temporary condition. */
+const RETRY_MS = 30_000;
+
+/** Names the changes, and returns those of their diffs that fit into a status. */
+function describe(differences: readonly Difference[], { diffs }: Review): [string[], string[]] {
+  const changes = differences.flatMap(({ changes }) => changes).slice(0, MAX_LISTED);
+  let left = MAX_DIFFS_LENGTH;
+  return [
+    changes.map(({ verb, resource }) => `${verb} ${describeManaged(resource.metadata)}`),
+    changes.map((change) => {
+      const diff = diffs.get(change) ?? "";
+      if (diff.length > left) return "";
+      left -= diff.length;
+      return diff;
+    }),
+  ];
+}
+
+function shortened(errors: readonly FileError[]): FileError[] {
+  return errors.slice(0, MAX_LISTED)
+    .map(({ file, line, message }) => ({
+      file,
+      line,
+      message: message.slice(0, MAX_MESSAGE_LENGTH),
+    }));
+}
+
+/** The fields of a status that say why a source is not in sync. */
+export function problemFields(
+  reason: Reason | undefined,
+  errors: readonly FileError[] = [],
+): Fields {
+  return {
+    code: reason?.code ?? "",
+    message: reason?.message.slice(0, MAX_MESSAGE_LENGTH) ?? "",
+    errors: shortened(errors),
+  };
+}
+
+/** The status once the allowed changes are written. */
+function resultOf(
+  review: Review,
+  { before, commit = "", nowMs, upgrade }: SyncFacts,
+): [Reason | undefined, Fields] {
+  const { differences, allowed } = review;
+  const listed = new Map(before.inventory.map((each) => [keyOf(each), each]));
+  const holds = differences.flatMap((each) =>
+    each.hold ? { ...each.hold, name: describeManaged(each) } : []
+  );
+  const blocker = differences.find(({ waitsFor }) => waitsFor)?.waitsFor;
+  const reason = holds[0]?.reason ??
+    (blocker && GitSourceReason.GitWaitingForDeletion(describeManaged(blocker))) ?? upgrade?.reason;
+  const [pending, pendingDiffs] = describe(differences.filter(({ hold }) => hold), review);
+  const drifted = differences.filter((each) =>
+    !each.hold && !each.isRemoved && listed.get(keyOf(each))?.commit === commit
+  );
+  const [drift, driftDiffs] = describe(drifted, review);
+  const inventory = differences.flatMap(
+    ({ type, id, file, hold, waitsFor, isRemoved, isGenerated }) => {
+      if (isGenerated) return [];
+      if (hold?.reason.code === GitSourceReason.GitOwnershipConflict.code) return [];
+      if (hold || waitsFor) return listed.get(keyOf({ type, id })) ?? [];
+      return isRemoved ? [] : { type, id, file, commit };
+    },
+  );
+  const held = holds.slice(0, MAX_LISTED)
+    .map(({ name, reason: { code }, confirmation = "", risks = [] }) => (
+      { name, code, confirmation, risks: risks.slice(0, MAX_LISTED) }
+    ));
+  return [reason, {
+    ...problemFields(reason, holds.flatMap(({ errors = [] }) => errors)),
+    inventory,
+    held,
+    pending,
+    pendingDiffs,
+    destructive: [...new Set(holds.flatMap(({ destructive = [] }) => destructive))],
+    confirmation: confirmationOf(held),
+    ...reason === undefined && { appliedCommit: commit },
+    ...allowed.length > 0 && { appliedMs: nowMs },
+    ...drift.length > 0 && { drift, driftDiffs, driftMs: nowMs },
+  }];
+}
+
+/** Plans one sync. */
+export function planSourceSync(
+  spec: GitSourceConfig,
+  facts: SyncFacts,
+): Write<typeof GitSourceStatus, SyncAction> {
+  const { before, review, hostKey, commit = before.commit } = facts;
+  const { appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs } = before;
+  const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
+  const kept = {
+    ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
+    ...{ stagedUpgrade, stagedClusters, ignored: shortened(facts.ignored ?? []) },
+  };
+  const pin = {
+    hostKey: hostKey ?? before.hostKey,
+    hostKeyOrigin: hostKey ? originOf(spec.url) : before.hostKeyOrigin,
+  };
+  const write = (waiting: Reason | undefined, fields: Fields, action?: SyncAction) => {
+    // A user may resume or abort a stopped staged upgrade at any time.
+    const isSettled = !action && !stagedUpgrade &&
+      (!waiting || waiting.severity === "actionRequired");
+    return {
+      kind: "write" as const,
+      spec: { ...kept, ...pin, ...problemFields(waiting, facts.errors), ...fields },
+      retryAfterMs: Math.min(1000 * intervalSecondsOf(spec), isSettled ? Infinity : RETRY_MS),
+      ...waiting && { waiting },
+      ...action && { action },
+    };
+  };
+  if (review === undefined) return write(facts.reason, {});
+  const [pending, pendingDiffs] = describe(review.differences, review);
+  const listed = new Set(inventory.map(keyOf));
+  const claims = review.differences.filter((each) =>
+    !each.hold && !each.isGenerated && each.changes.length > 0 && !listed.has(keyOf(each))
+  )
+    .map(({ type, id, file }) => ({ type, id, file }));
+  const isDelegating = review.allowed.length > 0 &&
+    hasChanged([before.stagedUpgrade, before.stagedClusters], [stagedUpgrade, stagedClusters]);
+  if (claims.length > 0 || isDelegating) {
+    const fields = { pending, inventory: [...inventory, ...claims] };
+    return write(GitSourceReason.GitSyncInProgress(), fields, "repeat");
+  }
+  const action = { review, ifFailed: { ...kept, pending, pendingDiffs } };
+  return write(...resultOf(review, facts), review.allowed.length > 0 ? action : undefined);
+}

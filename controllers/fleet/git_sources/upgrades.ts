@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Turns the newer versions in a commit into staged upgrades, one at a time.
+ *
+ * - The sync keeps the stored version of a cluster whose template has a newer one, so the difference
+ *   is no drift. An older version is written at once.
+ * - A staged upgrade sets the versions of only those clusters that the source's status delegates to
+ *   it. A cluster whose template no longer has the target leaves that list.
+ * - A staged upgrade stays for as long as a template has its target. A failure or an abort therefore
+ *   outlasts later commits and restarts, and the source needs no other state.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { create, equals, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import type { Reason } from "../../../base/reason.ts";
+import { listedNames } from "../../../base/words.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { labelsMatch } from "../../../cosi/state/label_query.ts";
+import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import {
+  draftOf,
+  listResources,
+  newMetadata,
+  peekResource,
+  type StateView,
+} from "../../../cosi/typed.ts";
+import {
+  type GitSourceConfig,
+  GitUpgradeSettingsSchema,
+} from "../../../proto/gen/batuta/git_source_pb.ts";
+import {
+  type StagedCluster,
+  StagedCluster_State as State,
+  type StagedUpgradeConfigSpec,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { upgradeStrategyOf } from "../../../resources/git_sources/git_source.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  MAX_CLUSTERS,
+  StagedUpgradeConfig,
+} from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { describeCounts } from "../../../resources/staged_upgrades/summary.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { isSameVersions, targetFor, type Versions } from "../../../resources/talos/upgrade_path.ts";
+import { observeCluster } from "../staged_upgrades/observation.ts";
+import type { Definition } from "./definitions.ts";
+import { deletionOf, type Difference } from "./differences.ts";
+
+/** The staged upgrade of a source after a sync. */
+export interface UpgradePlan {
+  /** The staged upgrades to delete and to create. */
+  readonly differences: readonly Difference[];
+  /** The staged upgrade that has not ended, and the clusters whose versions it may set. */
+  readonly delegation: { readonly stagedUpgrade: string; readonly stagedClusters: string[] };
+  /** Why some clusters do not have the versions of the commit. */
+  readonly reason?: Reason | undefined;
+}
+
+/** An existing cluster that the commit defines. */
+interface Member {
+  readonly id: string;
+  readonly file: string;
+  readonly line: number;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly stored: Versions;
+  readonly wanted: Versions;
+  /** The wanted versions that are left to a staged upgrade; "" for the others. */
+  readonly raised: Versions;
+}
+
+/** A staged upgrade that the source has created. */
+interface Upgrade extends Resource<typeof StagedUpgradeConfig> {
+  readonly status: StagedUpgradeSpec | undefined;
+}
+
+const FIELDS = ["talosVersion", "kubernetesVersion"] as const;
+const NONE: Versions = { talosVersion: "", kubernetesVersion: "" };
+const NO_DELEGATION = { stagedUpgrade: "", stagedClusters: [] };
+const { GitUpgradeIncomplete, GitUpgradeInProgress, GitUpgradeStopped } = GitSourceReason;
+
+/** The name of a source has no dots, so no prefix begins another. */
+function prefixOf(source: string): string {
+  const hashed = () => createHash("sha256").update(source).digest("hex").slice(0, 40);
+  return `git.${source.length <= 40 ? source : hashed()}.`;
+}
+
+function hasTarget({ wanted }: Member, target: Versions): boolean {
+  return FIELDS.every((field) => target[field] === "" || target[field] === wanted[field]);
+}
+
+function entryOf({ status }: Upgrade, cluster: string): StagedCluster | undefined {
+  return status?.clusters.find(({ name }) => name === cluster);
+}
+
+function isOver({ status }: Upgrade): boolean {
+  return status !== undefined && hasEnded(status);
+}
+
+/** The largest group of clusters that one pair of versions takes to their templates. */
+function largestGroup(members: readonly Member[]): [Versions, Member[]] {
+  const targets = new Map(members.map(({ raised }) => [JSON.stringify(raised), raised]));
+  const groups = [...targets.values()].map((target): [Versions, Member[]] => [
+    target,
+    members.filter((member) =>
+      hasTarget(member, target) && FIELDS.every((field) => target[field] || !member.raised[field])
+    ).slice(0, MAX_CLUSTERS),
+  ]);
+  return groups.sort(([, a], [, b]) => b.length - a.length)[0] ?? [NONE, []];
+}
+
+/** The versions of the clusters of one source, during one sync. */
+export class SourceUpgrades {
+  /** The definitions to compare with the server: without the versions that are staged. */
+  readonly definitions: readonly Definition[];
+  readonly #members = new Map<string, Member>();
+  readonly #state: StateView;
+  readonly #source: GitSourceConfig;
+  readonly #prefix: string;
+  readonly #nowMs: number;
+  readonly #upgrades: readonly Upgrade[];
+  readonly #offers: readonly Resource<typeof OfferedTalosVersion>[];
+
+  constructor(
+    state: StateView,
+    { name, spec, nowMs }: { name: string; spec: GitSourceConfig; nowMs: number },
+    definitions: readonly Definition[],
+  ) {
+    this.#state = state;
+    this.#source = spec;
+    this.#prefix = prefixOf(name);
+    this.#nowMs = nowMs;
+    this.#offers = listResources(state, OfferedTalosVersion);
+    this.#upgrades = listResources(state, StagedUpgradeConfig)
+      .filter(({ metadata }) => metadata.id.startsWith(this.#prefix) && !managerOf(metadata))
+      .map(({ metadata, spec }) => ({
+        metadata,
+        spec,
+        status: peekResource(state, StagedUpgrade, metadata.id)?.spec,
+      }));
+    const byDefault = peekResource(state, RiskPolicy, RISK_POLICY_ID)?.spec.stagedGitUpgrades;
+    const isStaged = upgradeStrategyOf(spec, byDefault ?? false) === "staged";
+    this.definitions = isStaged ? definitions.map((each) => this.#stage(each)) : definitions;
+  }
+
+  #stage(definition: Definition): Definition {
+    if (!("template" in definition)) return definition;
+    const { id, file, line, template } = definition;
+    const cluster = peekResource(this.#state, Cluster, id);
+    const draft = template.resources.find(({ metadata }) => metadata.type === Cluster.type);
+    if (cluster?.metadata.phase !== "running" || draft === undefined) return definition;
+    const [stored, wanted] = [cluster.spec, fromBinary(Cluster.schema, draft.protoSpec)];
+    const member = {
+      id,
+      file,
+      line,
+      labels: draft.metadata.labels,
+      stored,
+      wanted,
+      raised: { ...NONE },
+    };
+    this.#members.set(id, member);
+    const target = targetFor(this.#offers, stored, wanted);
+    if (isSameVersions(target, stored) || this.#isRepair(member)) return definition;
+    const kept = { ...wanted };
+    for (const field of FIELDS.filter((field) => target[field] !== stored[field])) {
+      [kept[field], member.raised[field]] = [stored[field], wanted[field]];
+    }
+    const protoSpec = toBinary(Cluster.schema, kept);
+    const resources = template.resources.map((each) =>
+      each === draft ? { ...each, protoSpec } : each
+    );
+    return { ...definition, template: { ...template, resources } };
+  }
+
+  /** A staged upgrade would wait forever for a cluster that an earlier one has left broken. */
+  #isRepair(member: Member): boolean {
+    return this.#upgrades.some((upgrade) => {
+      const entry = entryOf(upgrade, member.id);
+      return entry?.state === State.FAILED && entry.startedMs > 0 &&
+        !hasTarget(member, upgrade.spec) && !this.#isSettled(member.id);
+    });
+  }
+
+  #isSettled(cluster: string): boolean {
+    const seen = observeCluster(this.#state, cluster, this.#nowMs, "");
+    return seen === undefined || seen.upgrade().kind === "done" && seen.notReady === undefined;
+  }
+
+  #hasReached({ stored }: Member, target: Versions): boolean {
+    return isSameVersions(targetFor(this.#offers, stored, target), stored);
+  }
+
+  #membersOf({ spec }: Upgrade): Member[] {
+    return spec.clusters.flatMap((id) => this.#members.get(id) ?? []);
+  }
+
+  #isWanted(upgrade: Upgrade): boolean {
+    return this.#membersOf(upgrade).some((member) => hasTarget(member, upgrade.spec));
+  }
+
+  /** The ended staged upgrade that was aborted before a cluster's turn, or has left it out. */
+  #findLeftOut(member: Member): Upgrade | undefined {
+    return this.#upgrades.find((upgrade) => {
+      const { spec, metadata } = upgrade;
+      if (!isOver(upgrade) || metadata.phase !== "running") return false;
+      if (!hasTarget(member, spec) || !spec.clusters.includes(member.id)) return false;
+      const entry = entryOf(upgrade, member.id);
+      return entry?.state !== State.UPGRADED && !this.#hasReached(member, spec) &&
+        entry?.code !== StagedUpgradeReason.ClusterManagedElsewhere.code;
+    });
+  }
+
+  /** A canary or a wave that fits no cluster of the source is kept, so that the plan reports it. */
+  #specOf([target, group]: [Versions, Member[]]): StagedUpgradeConfigSpec {
+    const { $typeName: _, strategy: __, canary, waves, ...rest } = create(
+      GitUpgradeSettingsSchema,
+      this.#source.upgrades,
+    );
+    const all = [...this.#members.values()];
+    const applies = (test: (member: Member) => boolean) => group.some(test) || !all.some(test);
+    return create(StagedUpgradeConfig.schema, {
+      ...rest,
+      ...target,
+      clusters: group.map(({ id }) => id).sort(),
+      canary: applies(({ id }) => id === canary.trim()) ? canary : "",
+      waves: waves.map((wave) => wave.trim()).filter(Boolean).filter((wave) => {
+        if (wave.endsWith("%")) return true;
+        const query = [parseSelector(wave)];
+        return applies(({ labels }) => labelsMatch(query, labels));
+      }),
+    });
+  }
+
+  #deletionOf({ metadata }: Upgrade): Difference[] {
+    if (metadata.phase !== "running") return [];
+    const { type, id } = metadata;
+    return [{ type, id, file: "", changes: deletionOf(metadata), isGenerated: true }];
+  }
+
+  #start(due: readonly Member[], commit: string): UpgradePlan {
+    const group = largestGroup(due);
+    const [spec, [, [{ file = "", line = 0 } = {}]]] = [this.#specOf(group), group];
+    const base = this.#prefix + commit.slice(0, 7);
+    let id = base;
+    for (let n = 2; peekResource(this.#state, StagedUpgradeConfig, id); n++) id = `${base}-${n}`;
+    const resource = draftOf(StagedUpgradeConfig, newMetadata(StagedUpgradeConfig, id), { spec });
+    const changes = [{ verb: "create" as const, resource, source: { file, line } }];
+    return {
+      differences: [{ type: StagedUpgradeConfig.type, id, file, changes, isGenerated: true }],
+      delegation: { stagedUpgrade: id, stagedClusters: spec.clusters },
+      reason: GitUpgradeInProgress(id, "starting"),
+    };
+  }
+
+  /** The clusters that must finish or recover before other versions start on the next canary. */
+  #findUnfinished({ status }: Upgrade, changing: ReadonlySet<string>): string[] {
+    return (status?.clusters ?? []).filter(({ name, state, startedMs }) =>
+      state === State.UPGRADING && status?.phase === Phase.RUNNING ||
+      (state === State.UPGRADING || state === State.FAILED) && startedMs > 0 &&
+        (changing.has(name) || !this.#isSettled(name))
+    ).map(({ name }) => name);
+  }
+
+  #follow(upgrade: Upgrade, due: readonly Member[], changing: ReadonlySet<string>): UpgradePlan {
+    const { metadata: { id, phase }, spec, status } = upgrade;
+    // A cluster that has the target already may finish its last steps, which change no version.
+    const stagedClusters = this.#membersOf(upgrade).filter((member) =>
+      hasTarget(member, spec) ||
+      entryOf(upgrade, member.id)?.state === State.UPGRADING && this.#hasReached(member, spec)
+    ).map((member) => member.id);
+    const delegation = { stagedUpgrade: id, stagedClusters };
+    const isUnplanned = status?.code === StagedUpgradeReason.StagedUpgradeNotPlanned.code;
+    const reasonOf = isUnplanned || status?.phase === Phase.FAILED
+      ? GitUpgradeStopped
+      : GitUpgradeInProgress;
+    const isOutdated = isUnplanned &&
+      !equals(StagedUpgradeConfig.schema, this.#specOf(largestGroup(due)), {
+        ...spec,
+        runAs: undefined,
+      });
+    if (phase === "running" && this.#isWanted(upgrade) && !isOutdated) {
+      const parts = [status?.clusters.length ? describeCounts(status) : "", status?.message];
+      const reason = reasonOf(id, parts.filter(Boolean).join("; ") || "starting");
+      return { differences: [], delegation, reason };
+    }
+    const unfinished = this.#findUnfinished(upgrade, changing);
+    const reason = unfinished.length > 0
+      ? reasonOf(
+        id,
+        `the next versions wait until ${listedNames(unfinished)} is ready, or until it is aborted`,
+      )
+      : GitUpgradeInProgress(id, "replacing it with the versions of the latest commit");
+    const differences = unfinished.length > 0 ? [] : this.#deletionOf(upgrade);
+    return { differences, delegation, reason: due.length > 0 ? reason : undefined };
+  }
+
+  /** Throws `conflict` if a kept version is outdated: writing it would be a downgrade. */
+  checkCurrent(): void {
+    for (const { id, stored } of this.#members.values()) {
+      if (isSameVersions(peekResource(this.#state, Cluster, id)?.spec ?? stored, stored)) continue;
+      throw new CodedError("conflict", `The versions of cluster "${id}" changed during the sync`);
+    }
+  }
+
+  /** @param reviewed The differences of the definitions. A held cluster joins no staged upgrade. */
+  plan(reviewed: readonly Difference[], commit: string): UpgradePlan {
+    const idsOf = (test: (difference: Difference) => unknown) =>
+      new Set(
+        reviewed.filter((each) => each.type === Cluster.type && test(each)).map(({ id }) => id),
+      );
+    const held = idsOf(({ hold }) => hold);
+    const raised = [...this.#members.values()]
+      .filter(({ id, raised }) => !isSameVersions(raised, NONE) && !held.has(id));
+    const leftOut = Map.groupBy(raised, (member) => this.#findLeftOut(member));
+    const due = leftOut.get(undefined) ?? [];
+    const active = this.#upgrades.find((upgrade) => !isOver(upgrade));
+    const plan: UpgradePlan = active !== undefined
+      ? this.#follow(active, due, idsOf(({ changes }) => changes.length))
+      : due.length > 0
+      ? this.#start(due, commit)
+      : { differences: [], delegation: NO_DELEGATION };
+    const [incomplete] = [...leftOut].flatMap(([upgrade, members]) =>
+      upgrade
+        ? GitUpgradeIncomplete(upgrade.metadata.id, listedNames(members.map(({ id }) => id)))
+        : []
+    );
+    const expired = this.#upgrades.filter((upgrade) => isOver(upgrade) && !this.#isWanted(upgrade));
+    return {
+      differences: [...expired.flatMap((each) => this.#deletionOf(each)), ...plan.differences],
+      delegation: plan.delegation,
+      reason: plan.reason ?? incomplete,
+    };
+  }
+}

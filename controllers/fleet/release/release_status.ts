@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Publishes the available upgrades of each cluster, and starts those of its release channel.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  group,
+  many,
+  one,
+  outside,
+  quiet,
+  readInputs,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { draftOf } from "../../../cosi/typed.ts";
+import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  KubernetesUpgradeStatus,
+  KubernetesVersion,
+} from "../../../resources/kubernetes/upgrade.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { releaseDelayOf } from "../../../resources/release/channel.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
+import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  isTalosUpgrading,
+  OfferedTalosVersion,
+  TalosUpgradeStatus,
+} from "../../../resources/talos/talos_version.ts";
+import type { ChangePort } from "../../shared/change_port.ts";
+import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { type ChannelUpgrade, planRelease } from "./release_plan.ts";
+
+/** The dependencies of release channels. */
+export interface ReleasePorts {
+  readonly clock: Clock;
+  readonly changes: Pick<ChangePort, "write">;
+}
+
+/** The inputs that are read only for a cluster with a channel. */
+const PRECONDITIONS = {
+  status: one(ClusterStatus),
+  maintenance: one(ClusterMaintenance),
+  talos: one(TalosUpgradeStatus),
+  kubernetes: one(KubernetesUpgradeStatus),
+  rotation: one(ClusterSecretsRotationStatus),
+  recovery: one(EtcdRecoveryStatus),
+  acknowledgements: unread(many(RiskAcknowledgement, LABEL_CLUSTER)),
+  // Each step of a staged upgrade would requeue every cluster. A blocked channel checks again later.
+  staged: quiet(every(StagedUpgrade)),
+};
+
+function findBlocker(
+  cluster: Resource<typeof Cluster>,
+  { status, talos, kubernetes, rotation, recovery }: FactsOf<typeof PRECONDITIONS>,
+): string | undefined {
+  const lock = clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery);
+  if (lock !== undefined) return lock.message;
+  const isUpgrading = isTalosUpgrading(cluster, talos) || kubernetes?.spec.phase !== Phase.Done ||
+    kubernetes.spec.lastUpgradeVersion !== cluster.spec.kubernetesVersion;
+  if (isUpgrading) return "an upgrade of the cluster has not finished";
+  if (rotation?.spec.phase) return "a CA rotation has not finished";
+  return status?.spec.ready && talos !== undefined ? undefined : "the cluster is not ready";
+}
+
+export function releaseStatusController({ clock, changes }: ReleasePorts): Controller {
+  return defineController({
+    name: "release.ClusterReleaseStatusController",
+    primary: Cluster,
+    inputs: {
+      talosOffers: every(OfferedTalosVersion),
+      kubernetesOffers: every(KubernetesVersion),
+      current: quiet(one(ClusterReleaseStatus)),
+      nowMs: outside(() => clock.nowMs()),
+      preconditions: unread(group(PRECONDITIONS)),
+    },
+    output: ClusterReleaseStatus,
+    gather: async (cluster, reader, { inputs: { current, nowMs } }) => {
+      const read = releaseDelayOf(cluster.metadata) === undefined
+        ? undefined
+        : await readInputs(PRECONDITIONS, cluster, reader);
+      return {
+        before: current?.spec,
+        blocker: read && findBlocker(cluster, read),
+        stagedUpgrade: read?.staged.find(({ spec }) => ownsCluster(spec, cluster.metadata.id))
+          ?.metadata.id,
+        hold: findHold(read?.maintenance?.spec, nowMs),
+      };
+    },
+    plan: (cluster, facts) => planRelease(cluster, facts),
+    act: async (
+      { metadata, spec },
+      { talos, kubernetes, ...versions }: ChannelUpgrade,
+      { signal },
+    ) => {
+      try {
+        const draft = draftOf(Cluster, metadata, { spec: { ...spec, ...versions } });
+        await changes.write(draft, { account: "server", purpose: "release channel", signal });
+        // The status has the new versions at once, so that even an immediate rollback is noticed.
+        return { talos, kubernetes };
+      } catch (error) {
+        if (codeOf(error) !== "invalidArgument" && codeOf(error) !== "failedPrecondition") {
+          throw error;
+        }
+        return { reason: formatError(error) };
+      }
+    },
+  });
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The effects of pause, resume, abort and skip. Each changes the spec that it is given. @module */
+
+import {
+  type StagedCluster,
+  StagedCluster_State as State,
+  type StagedUpgradeCommandSpec,
+  StagedUpgradeCommandSpec_Verb as Verb,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+  StagedUpgradeStep_Kind as Kind,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
+import { setReason, setState } from "./cluster_progress.ts";
+
+type Command = Pick<StagedUpgradeCommandSpec, "verb" | "actor" | "cluster">;
+
+/** Carries out a command. One that no longer applies has no effect. */
+export function control(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
+  if (hasEnded(spec)) return;
+  if (command.verb === Verb.RESUME) resume(spec, command, nowMs);
+  else if (command.verb === Verb.ABORT) abort(spec, command, nowMs);
+  else if (command.verb === Verb.SKIP) skip(spec, command, nowMs);
+  else if (spec.phase === Phase.RUNNING) {
+    spec.phase = Phase.PAUSED;
+    setReason(spec, StagedUpgradeReason.StagedUpgradePaused(command.actor));
+  }
+}
+
+/** Makes a finished wave run again. The waves after it wait for the soak time again. */
+function reopen({ waves }: StagedUpgradeSpec, reopened: number): void {
+  for (const [index, wave] of waves.entries()) {
+    if (index === reopened) wave.finishedMs = 0;
+    else if (index > reopened && wave.finishedMs === 0) wave.startedMs = 0;
+  }
+}
+
+function hasNewVersions({ steps, step, stepStartedMs }: StagedCluster): boolean {
+  return steps.slice(0, step + Number(stepStartedMs > 0)).some(({ kind }) =>
+    kind === Kind.VERSIONS
+  );
+}
+
+/** After a failure, failed clusters return to their waves. */
+function resume(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void {
+  for (const cluster of spec.phase === Phase.FAILED ? clustersIn(spec, State.FAILED) : []) {
+    setState(cluster, State.PENDING, nowMs);
+    reopen(spec, cluster.wave);
+  }
+  if (spec.phase === Phase.RUNNING) return;
+  // A backup from before the interruption may be days old.
+  for (const cluster of clustersIn(spec, State.UPGRADING)) {
+    if (!hasNewVersions(cluster)) setState(cluster, State.PENDING, nowMs);
+  }
+  spec.phase = Phase.RUNNING;
+  setReason(spec, StagedUpgradeReason.StagedUpgradeInProgress(`resumed by ${actor}`));
+}
+
+function abort(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void {
+  const reason = StagedUpgradeReason.StagedUpgradeAborted(actor);
+  for (
+    const cluster of [...clustersIn(spec, State.PENDING), ...clustersIn(spec, State.UPGRADING)]
+  ) {
+    setState(cluster, State.SKIPPED, nowMs, reason);
+  }
+  spec.phase = Phase.ABORTED;
+  spec.finishedMs = nowMs;
+  setReason(spec, reason);
+}
+
+/** Without another canary, the next wave would be the first to try the versions, all at once. */
+function replaceCanary(spec: StagedUpgradeSpec): void {
+  if (spec.clusters.some(({ state }) => state === State.UPGRADED || state === State.UPGRADING)) {
+    return;
+  }
+  const pending = clustersIn(spec, State.PENDING);
+  const [first] = pending;
+  const next = pending.find(({ wave, code }) => wave === first?.wave && code === "") ?? first;
+  if (next === undefined) return;
+  next.wave = 0;
+  spec.clusters = [next, ...spec.clusters.filter((cluster) => cluster !== next)];
+  reopen(spec, 0);
+}
+
+/** Leaves a cluster out. A version change that has started on it continues. */
+function skip(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
+  const cluster = spec.clusters.find(({ name }) => name === command.cluster);
+  if (cluster === undefined || cluster.state === State.SKIPPED) return;
+  if (cluster.state === State.UPGRADED && cluster.failingSinceMs === 0) return;
+  const reason = StagedUpgradeReason.ClusterSkipped(`skipped by ${command.actor}`);
+  setState(cluster, State.SKIPPED, nowMs, reason);
+  if (cluster.wave === 0) replaceCanary(spec);
+}

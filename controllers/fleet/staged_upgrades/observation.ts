@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the state of a cluster, as far as a staged upgrade needs it. @module */
+
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { describeOwner, versionOwnerOf } from "../../../resources/cluster/field_owner.ts";
+import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
+import {
+  type LiveView,
+  type Resource,
+  type ResourceType,
+  writtenMs,
+} from "../../../cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import {
+  EtcdBackupStatusSpec_Status as BackupStatus,
+  KubernetesHealthCheckStatusSpec_State as CheckState,
+  TalosUpgradeStatusSpec_Phase as TalosPhase,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdBackupStatus, EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { nameOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../../resources/kubernetes/health_check.ts";
+import {
+  KubernetesRollout,
+  KubernetesUpgradeStatus,
+} from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
+import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
+import {
+  ANNOTATION_BACKUP_REQUEST,
+  ANNOTATION_FROM_TEMPLATE,
+  ANNOTATION_OUT_OF_SYNC,
+  LABEL_CLUSTER,
+} from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
+import {
+  isTalosUpgrading,
+  TalosUpgradeStatus,
+  UpgradeRollout,
+} from "../../../resources/talos/talos_version.ts";
+import type { Versions } from "../../../resources/talos/upgrade_path.ts";
+import { listedNames } from "../../../base/words.ts";
+
+/** The types that {@linkcode observeCluster} reads. */
+export const OBSERVED_TYPES = [
+  ...[Cluster, ClusterStatus, ClusterMachineStatus, MachineSetNode],
+  ...[ClusterMaintenance, ClusterSecretsRotationStatus],
+  ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup, EtcdRecoveryStatus],
+  ...[GitSource, GitSourceStatus],
+  ...[KubernetesHealthCheck, KubernetesHealthCheckStatus],
+  ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
+  ...[TalosUpgradeStatus, UpgradeRollout],
+];
+
+/** The progress of a step that has started. */
+export interface Progress {
+  /** `error` and `checkFailed` can end by themselves; `failed` is final. */
+  readonly kind: "running" | "blocked" | "error" | "checkFailed" | "failed" | "done";
+  readonly text?: string;
+  /** The objects that still differ after a MANIFESTS step. */
+  readonly pending?: readonly string[];
+}
+
+/** A cluster at one moment. The methods read details only when they are needed. */
+export interface Observation {
+  readonly versions: Versions;
+  /** The git source or other tool that keeps the versions from this staged upgrade. */
+  readonly manager: string | undefined;
+  readonly isFromTemplate: boolean;
+  /** Why the cluster is not ready, if it is not. */
+  readonly notReady: string | undefined;
+  /** Why no step may start: a lock, a pause, a closed window or another operation. */
+  hold(): string | undefined;
+  /** The progress of the machines toward the cluster's versions. */
+  upgrade(): Progress;
+  /** The bootstrap manifests that the last Kubernetes upgrade still needs, if any. */
+  pendingManifests(): string | undefined;
+  /** The backup that was requested since a time; `undefined` if none was. */
+  backup(sinceMs: number): Progress | undefined;
+  checks(round: string): Progress;
+  /** The steps that the cluster needs besides its version changes. */
+  needs(): { readonly backup: boolean; readonly checks: boolean };
+}
+
+/** Observes a cluster for a staged upgrade; `undefined` if it does not exist or is being deleted. */
+export function observeCluster(
+  state: StateView,
+  name: string,
+  nowMs: number,
+  upgrade: string,
+): Observation | undefined {
+  const cluster = peekResource(state, Cluster, name);
+  if (cluster?.metadata.phase !== "running") return undefined;
+  const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
+  const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
+  const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
+  const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
+  const owner = versionOwnerOf(cluster.metadata, upgrade, delegate);
+  return {
+    versions: cluster.spec,
+    manager: owner && owner.kind !== "staged upgrade" ? describeOwner(owner) : undefined,
+    isFromTemplate: ANNOTATION_FROM_TEMPLATE in cluster.metadata.annotations,
+    notReady: whyNotReady(find(ClusterStatus)),
+    hold: () =>
+      (clusterLockOf(cluster.metadata) ?? recoveryLockOf(find(EtcdRecoveryStatus)) ??
+        findHold(find(ClusterMaintenance)?.spec, nowMs)?.blocker)?.message ??
+        (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
+        describeLockedMachines(state, name) ?? describeStoppedSource(state, source),
+    upgrade: () => talosProgress(state, cluster) ?? kubernetesProgress(state, cluster),
+    pendingManifests: () =>
+      manifestStepOf(find(KubernetesUpgradeStatus)) === "pending"
+        ? find(KubernetesUpgradeManifestStatus)?.metadata.annotations[ANNOTATION_OUT_OF_SYNC]
+        : undefined,
+    backup: (sinceMs) => backupProgress(find(EtcdManualBackup), find(EtcdBackupStatus), sinceMs),
+    checks: (round) => checksProgress(state, listChecks(), round),
+    needs: () => ({
+      backup: listResources(state, EtcdBackupStoreStatus)
+        .some(({ spec }) => spec.configurationName !== "disabled"),
+      checks: listChecks().length > 0,
+    }),
+  };
+}
+
+/** An invalid commit may be an attempt to revert the versions. */
+function describeStoppedSource(state: StateView, source: string): string | undefined {
+  if (peekResource(state, GitSource, source)?.spec.suspended) {
+    return `git source ${source} is suspended`;
+  }
+  const code = peekResource(state, GitSourceStatus, source)?.spec.code;
+  if (code !== GitSourceReason.GitCommitInvalid.code) return undefined;
+  return `the latest commit of git source ${source} is invalid`;
+}
+
+function viewOf(state: StateView, cluster: string): LiveView {
+  return (type) =>
+    new Map(
+      listResources(state, type, { [LABEL_CLUSTER]: cluster })
+        .map((each) => [each.metadata.id, each]),
+    );
+}
+
+/** An ordinary upgrade leaves a locked machine behind, by one more version with every step. */
+function describeLockedMachines(state: StateView, cluster: string): string | undefined {
+  const locked = listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster })
+    .filter(({ metadata }) => machineLockOf(metadata) !== undefined);
+  if (locked.length === 0) return undefined;
+  const view = viewOf(state, cluster);
+  const names = locked.map(({ metadata: { id } }, at) => at < 3 ? nameOf(view, id) : id);
+  return `${listedNames(names)} ${locked.length === 1 ? "is" : "are"} locked`;
+}
+
+function whyNotReady(status: Resource<typeof ClusterStatus> | undefined): string | undefined {
+  if (status?.spec.ready) return undefined;
+  if (!status?.spec.hasConnectedControlPlanes) return "no control plane is connected";
+  const { healthy = 0, total = 0 } = status.spec.machines ?? {};
+  return healthy < total
+    ? `only ${healthy} of ${total} machines are ready`
+    : "the cluster is not ready";
+}
+
+function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Progress | undefined {
+  const { id } = cluster.metadata;
+  const status = peekResource(state, TalosUpgradeStatus, id);
+  if (status === undefined) return { kind: "running", text: "starting" };
+  const view = viewOf(state, id);
+  const { phase, error, step, status: count } = status.spec;
+  if (!isTalosUpgrading(cluster, status)) {
+    // The status of a finished upgrade names the machines that it has left behind.
+    return count === "" ? undefined : { kind: "blocked", text: withNames(view, count) };
+  }
+  if (phase === TalosPhase.Failed) return { kind: "error", text: withNames(view, error) };
+  const text = phase === TalosPhase.Done ? "starting" : withNames(view, `${count}; ${step}`);
+  const code = peekResource(state, UpgradeRollout, id)?.spec.heldByCode;
+  if (code === UpgradeReason.UpgradeCheckFailed.code) return { kind: "checkFailed", text };
+  const { severity } = storedReason(code ?? "", text);
+  if (code === RolloutReason.RolloutStopped.code || severity === "actionRequired") {
+    return { kind: "error", text };
+  }
+  return { kind: severity === "blocked" ? "blocked" : "running", text };
+}
+
+function kubernetesProgress(state: StateView, cluster: Resource<typeof Cluster>): Progress {
+  const wanted = cluster.spec.kubernetesVersion;
+  const rollout = peekResource(state, KubernetesRollout, cluster.metadata.id)?.spec;
+  if (rollout?.target !== wanted) return { kind: "running", text: "starting" };
+  const { version, activity, reason, error } = rollout;
+  if (error !== "") return { kind: "error", text: error };
+  if (version === wanted && activity === "") {
+    return reason === "" ? { kind: "done" } : { kind: "blocked", text: reason };
+  }
+  return { kind: "running", text: [activity, reason].filter(Boolean).join(": ") };
+}
+
+function backupProgress(
+  request: Resource<typeof EtcdManualBackup> | undefined,
+  status: Resource<typeof EtcdBackupStatus> | undefined,
+  sinceMs: number,
+): Progress | undefined {
+  if (request === undefined || writtenMs(request.metadata) < sinceMs) return undefined;
+  const isTaken = Number(status?.metadata.annotations[ANNOTATION_BACKUP_REQUEST]) >= sinceMs;
+  if (!status || !isTaken || status.spec.status === BackupStatus.Running) {
+    return { kind: "running" };
+  }
+  return status.spec.status === BackupStatus.Error
+    ? { kind: "failed", text: status.spec.error }
+    : { kind: "done" };
+}
+
+function checksProgress(
+  state: StateView,
+  checks: readonly Resource<typeof KubernetesHealthCheck>[],
+  round: string,
+): Progress {
+  const open = checks.flatMap(({ metadata: { id } }) => {
+    const status = peekResource(state, KubernetesHealthCheckStatus, id);
+    const result = status?.spec.checkRound === round ? status.spec : undefined;
+    return result?.state === CheckState.PASSED
+      ? []
+      : { id, output: result?.output || result?.error };
+  });
+  const failing = open.find(({ output }) => output);
+  if (failing) return { kind: "checkFailed", text: `"${failing.id}" fails: ${failing.output}` };
+  return { kind: open.length === 0 ? "done" : "running" };
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides what a staged upgrade does next: which wave and which clusters start, and when it stops.
+ * Pure.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../base/reason.ts";
+import {
+  type StagedCluster,
+  StagedCluster_State as State,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { printTime } from "../../../resources/maintenance/hold.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { clustersIn, describeCounts } from "../../../resources/staged_upgrades/summary.ts";
+import {
+  type Facts,
+  followCluster,
+  leaveOut,
+  recheck,
+  setReason,
+  setState,
+  watchUpgraded,
+} from "./cluster_progress.ts";
+import { findBlocker, replan } from "./plan.ts";
+import { listedNames } from "../../../base/words.ts";
+
+const { StagedUpgradeInProgress, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
+
+/** Advances a status that has not ended. Returns the clusters whose current step must start now. */
+export function advanceUpgrade(spec: StagedUpgradeSpec, facts: Facts): StagedCluster[] {
+  const ready = spec.clusters.filter((cluster) => follow(cluster, facts));
+  const failed = clustersIn(spec, State.FAILED);
+  if (exceedsBudget(failed, facts)) {
+    spec.phase = Phase.FAILED;
+    setReason(spec, StagedUpgradeReason.StagedUpgradeStopped(describe("stopped by", failed)));
+  }
+  if (spec.phase !== Phase.RUNNING) return [];
+  const failing = spec.clusters.filter(({ failingSinceMs }) => failingSinceMs > 0);
+  if (exceedsBudget([...failed, ...failing], facts)) {
+    setReason(spec, StagedUpgradeWaitsForCluster(describe("waiting for", failing)));
+    return [];
+  }
+  if (!facts.isObserved) {
+    setReason(spec, StagedUpgradeInProgress("waiting for the machines after a server restart"));
+    return [];
+  }
+  setReason(spec, advanceWaves(spec, failing, facts));
+  if (spec.phase !== Phase.RUNNING) spec.message = describeCounts(spec);
+  return ready;
+}
+
+/** Returns whether the current step of the cluster is ready to start. */
+function follow(cluster: StagedCluster, facts: Facts): boolean {
+  const { state, name } = cluster;
+  if (state === State.SKIPPED || state === State.FAILED) return false;
+  const seen = facts.observe(name);
+  if (seen === undefined) {
+    leaveOut(cluster, StagedUpgradeReason.ClusterSkipped("the cluster was deleted"), facts.nowMs);
+  } else if (state === State.UPGRADING) return followCluster(cluster, seen, facts);
+  else if (state === State.UPGRADED) watchUpgraded(cluster, seen, facts);
+  else if (seen.manager !== undefined) {
+    leaveOut(cluster, StagedUpgradeReason.ClusterManagedElsewhere(seen.manager), facts.nowMs);
+  } else if (cluster.code !== "") setReason(cluster, findBlocker(seen));
+  return false;
+}
+
+function exceedsBudget(failed: readonly StagedCluster[], { settings }: Facts): boolean {
+  return failed.length > settings.maxFailures || failed.some(({ wave }) => wave === 0);
+}
+
+function describe(verb: string, clusters: readonly StagedCluster[]): string {
+  const names = listedNames(clusters.map(({ name }) => name));
+  const [first] = clusters;
+  return `${verb} ${names}: ${clusters.length > 1 ? `${first?.name}: ` : ""}${first?.message}`;
+}
+
+/** Holds a wave for the soak time, and until the upgraded clusters pass their health checks again. */
+function soak(spec: StagedUpgradeSpec, index: number, facts: Facts): Reason | undefined {
+  const { nowMs, settings: { soakSeconds } } = facts;
+  const earlier = spec.waves.slice(0, index).map(({ finishedMs }) => finishedMs);
+  const endMs = Math.max(...earlier) + soakSeconds * 1000;
+  if (nowMs < endMs) return StagedUpgradeReason.StagedUpgradeSoaking(index + 1, printTime(endMs));
+  const unchecked = clustersIn(spec, State.UPGRADED)
+    .filter((cluster) => soakSeconds > 0 && !recheck(cluster, endMs, facts));
+  if (unchecked.length === 0) return undefined;
+  const names = listedNames(unchecked.map(({ name }) => name));
+  return StagedUpgradeInProgress(`wave ${index + 1} starts after the health checks of ${names}`);
+}
+
+function advanceWaves(
+  spec: StagedUpgradeSpec,
+  failing: readonly StagedCluster[],
+  facts: Facts,
+): Reason | undefined {
+  const { nowMs } = facts;
+  const index = spec.waves.findIndex(({ finishedMs }) => finishedMs === 0);
+  const wave = spec.waves[index];
+  if (!wave?.startedMs && failing.length > 0) {
+    return StagedUpgradeWaitsForCluster(describe("waiting for", failing));
+  }
+  if (wave === undefined) {
+    spec.phase = Phase.COMPLETED;
+    spec.finishedMs = nowMs;
+    return undefined;
+  }
+  const soaking = wave.startedMs === 0 && index > 0 ? soak(spec, index, facts) : undefined;
+  if (soaking !== undefined) return soaking;
+  wave.startedMs ||= nowMs;
+  const inWave = (state: State) => clustersIn(spec, state).filter(({ wave }) => wave === index);
+  const title = `wave ${index + 1} of ${spec.waves.length}`;
+  // Checked before clusters start: a failure at the start must first count against the budget.
+  if (inWave(State.PENDING).length + inWave(State.UPGRADING).length === 0) wave.finishedMs = nowMs;
+  startClusters(spec, inWave(State.PENDING), facts);
+  const upgrading = clustersIn(spec, State.UPGRADING);
+  const isBlocked = ({ code }: StagedCluster) => code === StagedUpgradeWaitsForCluster.code;
+  const moving = upgrading.filter((cluster) => !isBlocked(cluster));
+  if (moving.length > 0) {
+    return StagedUpgradeInProgress(
+      `${title}: upgrading ${listedNames(moving.map(({ name }) => name))}`,
+    );
+  }
+  const blocked = [...upgrading, ...inWave(State.PENDING)].filter(isBlocked);
+  return blocked.length > 0
+    ? StagedUpgradeWaitsForCluster(describe(`${title}: waiting for`, blocked))
+    : StagedUpgradeInProgress(title);
+}
+
+/** A failed cluster also counts while its upgrade continues, after a retry or a rollback. */
+function countBusy({ clusters }: StagedUpgradeSpec, { observe }: Facts): number {
+  return clusters.filter(({ name, state, startedMs }) =>
+    state === State.UPGRADING ||
+    (state === State.FAILED || state === State.PENDING) && startedMs > 0 &&
+      observe(name)?.upgrade().kind === "running"
+  ).length;
+}
+
+function startClusters(
+  spec: StagedUpgradeSpec,
+  pending: readonly StagedCluster[],
+  facts: Facts,
+): void {
+  const { nowMs } = facts;
+  let room = facts.settings.concurrency - countBusy(spec, facts);
+  for (const cluster of pending) {
+    const seen = room > 0 ? facts.observe(cluster.name) : undefined;
+    if (seen === undefined) continue;
+    const blocker = findBlocker(seen);
+    if (blocker !== undefined) {
+      setReason(cluster, blocker);
+      continue;
+    }
+    const noPath = replan(cluster, seen, facts.findPath);
+    if (noPath !== undefined) return setState(cluster, State.FAILED, nowMs, noPath);
+    setState(cluster, State.UPGRADING, nowMs, StagedUpgradeInProgress("starting"));
+    cluster.startedMs = nowMs;
+    room--;
+  }
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Selects the clusters of a new staged upgrade, and checks that it may have them. Pure. @module */
+
+import { createHash } from "node:crypto";
+import { CodedError } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
+import { compareNames } from "../../../base/words.ts";
+import { labelsMatch } from "../../../cosi/state/label_query.ts";
+import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type {
+  StagedUpgradeConfigSpec,
+  StagedUpgradeSettings,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import type { Role } from "../../../resources/auth/roles.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  MAX_CLUSTERS,
+  settingsOf,
+} from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { observeCluster } from "./observation.ts";
+import { createPathFinder, planStagedUpgrade, type Selected } from "./plan.ts";
+import { invalid } from "./waves.ts";
+
+/** The inputs of a new plan. */
+export interface PlanFacts {
+  readonly state: StateView;
+  readonly nowMs: number;
+  /** Whether the staged upgrade's account has a role on a cluster. */
+  readonly may: (role: Role, cluster: string) => boolean;
+}
+
+/** Throws `permissionDenied` unless the account may upgrade a cluster. */
+export function requireOperator({ may }: Pick<PlanFacts, "may">, cluster: string): void {
+  if (may("Operator", cluster)) return;
+  const text = `Cannot upgrade cluster "${cluster}": the account needs the Operator role on it`;
+  throw new CodedError("permissionDenied", text);
+}
+
+/** A selector matches only the clusters that the account may read. */
+function selectClusters(
+  id: string,
+  { selector, clusters }: StagedUpgradeSettings,
+  facts: PlanFacts,
+) {
+  const queries = selector === "" ? [] : [parseSelector(selector)];
+  const all = new Map(
+    listResources(facts.state, Cluster).filter(({ metadata }) => metadata.phase === "running")
+      .map(({ metadata }) => [metadata.id, metadata.labels]),
+  );
+  const names = selector === "" ? clusters : [...all]
+    .flatMap(([name, labels]) =>
+      labelsMatch(queries, labels) && facts.may("Reader", name) ? name : []
+    );
+  if (names.length === 0) throw invalid(`no cluster matches the selector "${selector}"`);
+  if (names.length > MAX_CLUSTERS) {
+    throw invalid(`it selects ${names.length} clusters, and the limit is ${MAX_CLUSTERS}`);
+  }
+  return names.toSorted(compareNames).map((name): Selected => {
+    requireOperator(facts, name);
+    const seen = observeCluster(facts.state, name, facts.nowMs, id);
+    if (seen !== undefined) return { name, labels: all.get(name) ?? {}, seen };
+    throw new CodedError("notFound", `Cluster "${name}" does not exist or is being deleted`);
+  });
+}
+
+/** Plans a staged upgrade. Throws a `CodedError` that says why it cannot start. */
+export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: PlanFacts) {
+  const settings = settingsOf(config);
+  const findPath = createPathFinder(listResources(facts.state, OfferedTalosVersion), settings);
+  const plan = planStagedUpgrade(settings, selectClusters(id, settings, facts), findPath);
+  for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgrade)) {
+    const taken = plan.clusters.find(({ name, wave }) => wave >= 0 && ownsCluster(spec, name));
+    if (taken === undefined || other === id) continue;
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot upgrade cluster "${taken.name}": it belongs to staged upgrade "${other}"; ` +
+        `wait until that ends, or run "${sh`batuta ctl fleet abort ${other}`}"`,
+    );
+  }
+  const outline = JSON.stringify(plan.clusters.map(({ name, wave, steps }) => [name, wave, steps]));
+  const fingerprint = createHash("sha256").update(outline).digest("hex").slice(0, 16);
+  if ([fingerprint, ""].includes(config.fingerprint)) return { plan, fingerprint };
+  const text = "its plan has changed and does not match the fingerprint; review the new plan";
+  throw new CodedError("aborted", `Cannot start the staged upgrade: ${text}`);
+}

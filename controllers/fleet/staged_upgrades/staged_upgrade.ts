@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Plans each StagedUpgradeConfig, and starts its steps with the permissions of its account.
+ *
+ * - A cluster is in at most one staged upgrade: they are reconciled one at a time, and a new plan
+ *   is checked against all stored statuses.
+ * - No step starts after an acknowledged pause. A command is acknowledged only by the status, and
+ *   the write of a step is dropped if the spec has changed since it was planned.
+ * - A cluster's place within the concurrency limit is stored before its first step.
+ *
+ * @module
+ */
+
+import { clone, create, equals } from "@bufbuild/protobuf";
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import type { Reason } from "../../../base/reason.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { every, type FactsOf, type Found, onDemand, one } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import {
+  type StagedCluster,
+  StagedCluster_State as State,
+  StagedUpgradeCommandSpec_Verb as Verb,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+  StagedUpgradeStep_Kind as Kind,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { type Role, satisfies } from "../../../resources/auth/roles.ts";
+import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import {
+  planChanges,
+  settingsOf,
+  StagedUpgradeCommand,
+  StagedUpgradeConfig,
+} from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import {
+  hasEnded,
+  isUnderWay,
+  StagedManifestSync,
+  StagedUpgrade,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { requireUpToDate } from "../../../resources/staged_upgrades/summary.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import type { Actor, ChangePort } from "../../shared/change_port.ts";
+import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
+import { setReason, setState } from "./cluster_progress.ts";
+import { control } from "./controls.ts";
+import { observeCluster, OBSERVED_TYPES } from "./observation.ts";
+import { createPathFinder } from "./plan.ts";
+import { advanceUpgrade } from "./progress.ts";
+import { newPlan, type PlanFacts, requireOperator } from "./selection.ts";
+
+/** The dependencies of staged upgrades. */
+export interface StagedUpgradePorts {
+  readonly clock: Clock;
+  readonly changes: ChangePort;
+}
+
+const INPUTS = {
+  current: one(StagedUpgrade),
+  command: one(StagedUpgradeCommand),
+  manifests: one(StagedManifestSync),
+  offers: every(OfferedTalosVersion),
+  observed: OBSERVED_SOURCES,
+  state: onDemand(...OBSERVED_TYPES),
+};
+
+type Upgrade = Resource<typeof StagedUpgradeConfig>;
+type Facts = FactsOf<typeof INPUTS> & PlanFacts & { readonly isObserved: boolean };
+
+/** The entries of a status whose current step starts, and the Clusters that the plan saw. */
+interface Steps {
+  readonly status: StagedUpgradeSpec;
+  readonly due: readonly (readonly [StagedCluster, Found<typeof Cluster>])[];
+}
+
+/** The clusters are polled, because a busy fleet would otherwise requeue the item constantly. */
+const POLL_MS = 1_000;
+/** The error codes with which a step is refused. Other errors are retried. */
+const REFUSALS = ["invalidArgument", "failedPrecondition", "permissionDenied", "unauthenticated"];
+
+export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts): Controller {
+  const observed = new Set<string>();
+  return defineController({
+    name: "upgrade.StagedUpgradeController",
+    primary: StagedUpgradeConfig,
+    inputs: INPUTS,
+    output: StagedUpgrade,
+    concurrency: 1,
+    isEager: true,
+    gather: async ({ spec: { runAs } }, reader, { inputs: { current } }) => {
+      let isObserved = true;
+      for (const { name, state } of current?.spec.clusters ?? []) {
+        if (state === State.SKIPPED || observed.has(name)) continue;
+        if ((await findUnobserved(reader, name)).length === 0) observed.add(name);
+        else isObserved = false;
+      }
+      const may = (role: Role, cluster: string) =>
+        satisfies(changes.roleOf(runAs, cluster) ?? "None", role);
+      return { isObserved, may, nowMs: clock.nowMs() };
+    },
+    plan: planUpgrade,
+    act: async (upgrade, { status, due }, { facts, signal }) => {
+      await Promise.all(due.map(async ([entry, cluster]) => {
+        const actor = actorOf(upgrade, entry.name, facts, signal);
+        try {
+          if (cluster !== undefined) await startStep(entry, cluster, { ...facts, changes, actor });
+        } catch (error) {
+          signal.throwIfAborted();
+          noteError(entry, error, facts.nowMs);
+        }
+      }));
+      return { clusters: status.clusters };
+    },
+  });
+}
+
+/** The stored status, after the changes of the spec and the last command. */
+function followRequests({ spec }: Upgrade, { current, command, nowMs }: Facts) {
+  const { schema } = StagedUpgrade;
+  const status = current ? clone(schema, current.spec) : create(schema);
+  const settings = settingsOf(spec);
+  if (planChanges(settings, status.settings).length === 0) status.settings = settings;
+  else if (!isUnderWay(status)) {
+    Object.assign(status, { settings, waves: [], clusters: [], createdMs: nowMs, finishedMs: 0 });
+    if (status.phase !== Phase.PAUSED) status.phase = Phase.RUNNING;
+  }
+  status.account = spec.runAs?.name ?? "";
+  status.userId = spec.runAs?.userId ?? "";
+  const bySpec = { actor: "spec.paused", cluster: "" };
+  if (status.observedPaused && !spec.paused) {
+    control(status, { ...bySpec, verb: Verb.RESUME }, nowMs);
+  }
+  if (command && command.spec.id !== status.observedCommand) {
+    // Without a status, any command but a restore's pause is left from a deleted staged upgrade.
+    if (current || command.spec.verb === Verb.PAUSE) control(status, command.spec, nowMs);
+    status.observedCommand = command.spec.id;
+  }
+  if (spec.paused) control(status, { ...bySpec, verb: Verb.PAUSE }, nowMs);
+  status.observedPaused = spec.paused;
+  return status;
+}
+
+function addPlan(status: StagedUpgradeSpec, { metadata, spec }: Upgrade, facts: Facts): void {
+  let reason: Reason = StagedUpgradeReason.StagedUpgradeInProgress("starting");
+  try {
+    const { plan } = newPlan(metadata.id, spec, facts);
+    if (plan.waves.length === 0) requireUpToDate(plan);
+    Object.assign(status, { waves: plan.waves, clusters: plan.clusters });
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    reason = StagedUpgradeReason.StagedUpgradeNotPlanned(formatError(error));
+  }
+  if (status.phase === Phase.RUNNING) setReason(status, reason);
+}
+
+function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade, Steps> {
+  const { state, nowMs, offers, manifests } = facts;
+  const status = followRequests(upgrade, facts);
+  const { settings } = status;
+  if (hasEnded(status) || settings === undefined) return { kind: "write", spec: status };
+  const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
+    ...facts,
+    settings,
+    observe: (cluster) => observeCluster(state, cluster, nowMs, upgrade.metadata.id),
+    manifests: manifests?.spec.syncs ?? [],
+    findPath: createPathFinder(offers, settings),
+  }).map((entry) => [entry, peekResource(state, Cluster, entry.name)] as const);
+  if (status.clusters.length === 0) addPlan(status, upgrade, facts);
+  return {
+    kind: "write",
+    spec: status,
+    retryAfterMs: POLL_MS,
+    ...status.code !== "" && { waiting: storedReason(status.code, status.message) },
+    ...due.length > 0 && { action: { status, due } },
+  };
+}
+
+function actorOf(
+  { metadata: { id }, spec }: Upgrade,
+  cluster: string,
+  { state, nowMs }: PlanFacts,
+  signal: AbortSignal,
+): Actor {
+  const precondition = (): void => {
+    const manager = observeCluster(state, cluster, nowMs, id)?.manager;
+    if (manager) throw new CodedError("conflict", `${manager} has taken over the versions`);
+    const now = peekResource(state, StagedUpgradeConfig, id);
+    if (now?.metadata.phase === "running" && equals(StagedUpgradeConfig.schema, spec, now.spec)) {
+      return;
+    }
+    throw new CodedError("aborted", `Staged upgrade "${id}" has changed`);
+  };
+  return { account: spec.runAs, purpose: `staged upgrade ${id}`, signal, precondition };
+}
+
+/** Other controllers start manifests and health checks when they see the step's start time. */
+async function startStep(
+  entry: StagedCluster,
+  { metadata, spec }: Resource<typeof Cluster>,
+  { changes, actor, ...facts }: Facts & { readonly changes: ChangePort; readonly actor: Actor },
+): Promise<void> {
+  const step = entry.steps[entry.step];
+  requireOperator(facts, entry.name);
+  if (step?.kind === Kind.VERSIONS) {
+    const { talosVersion, kubernetesVersion } = step;
+    const content = { spec: { ...spec, talosVersion, kubernetesVersion } };
+    await changes.write(draftOf(Cluster, metadata, content), actor);
+  } else if (step?.kind === Kind.BACKUP) {
+    const content = { spec: {}, annotations: { request: crypto.randomUUID() } };
+    const request = newMetadata(EtcdManualBackup, entry.name);
+    await changes.write(draftOf(EtcdManualBackup, request, content), actor);
+  } else if (step?.kind === Kind.MANIFESTS) {
+    const method = "/management.ManagementService/KubernetesSyncManifests";
+    const details = { management_access: { full_method_name: method } };
+    changes.audit(actor, { type: "management_access", cluster: entry.name, details });
+  }
+  entry.stepStartedMs ||= facts.nowMs;
+}
+
+function noteError(entry: StagedCluster, error: unknown, nowMs: number): void {
+  const text = formatError(error);
+  if (REFUSALS.includes(codeOf(error) ?? "")) {
+    setState(entry, State.FAILED, nowMs, StagedUpgradeReason.ClusterUpgradeFailed(text));
+  } else if (codeOf(error) !== "conflict") {
+    setReason(entry, StagedUpgradeReason.StagedUpgradeWaitsForCluster(text));
+  }
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The status writes that permanent changes and try mode share. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import { type Wait, wait, type Write } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  type ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { addedTaints, formatTaint } from "../../../talos/config/node_metadata.ts";
+import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
+import type { NodeChange } from "../../safety/config_risk/node_change.ts";
+import { summarize } from "../../safety/config_risk/summary.ts";
+import { isLocked, mayRequestSlot } from "../../safety/rollout/slot_state.ts";
+import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
+import type { Admission } from "../../safety/verification/admission.ts";
+import { redactedText, secretHashesOf } from "../../config/config_text.ts";
+import { expecting } from "./drift.ts";
+import { changeOf } from "../../config/last_change.ts";
+import { isTalosReady, planReturn, type ReturnFacts } from "../../safety/health/return_plan.ts";
+import type { TrialAnswer } from "./trial_plan.ts";
+import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { EtcdLoss } from "./etcd_loss.ts";
+import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+
+/** The additional inputs of a configuration change. */
+export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
+  readonly maintenance?: Resource<typeof ClusterMaintenance> | undefined;
+  readonly trialAnswer?: TrialAnswer;
+  readonly admission?: Admission;
+  /** Set for a control plane in maintenance mode if no other control plane has etcd data. */
+  readonly etcdLoss?: EtcdLoss | undefined;
+  readonly disruption?: MachineDisruptionSpec | undefined;
+  readonly isPowerCycle?: boolean;
+  /** Set before a call that reboots the machine. */
+  readonly check?: FinalCheck | undefined;
+  /** Set if that check refuses a drained machine, or if the machine must return its slot. */
+  readonly refusal?: Reason | undefined;
+  readonly nodeChange?: NodeChange | undefined;
+  /** By `health/condition.ts`. */
+  readonly isBroken?: boolean;
+  readonly riskHold?: Reason | undefined;
+  /** When this server started. */
+  readonly startedMs?: number;
+}
+
+/** A configuration that may be applied now. */
+export interface PendingApply {
+  readonly config: Resource<typeof ClusterMachineConfig>;
+  readonly sha256: string;
+  readonly target: TalosTarget;
+  /** The machine runs in its cluster, and holds a slot. */
+  readonly isRunning: boolean;
+}
+
+/** The fields that start a change, and clear those of the previous one. */
+export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
+  return {
+    appliedInBoot: boot,
+    gate: isRunning ? GateState.PENDING : GateState.NONE,
+    returnedSlot: current?.spec.returnedSlot,
+    slotRequest: SlotRequest.NONE,
+    // The risk check runs again before the call, and excuses only a revert of this change.
+    lastChange: current?.spec.gate ? current.spec.lastChange : undefined,
+    disruptionTicket: current?.spec.disruptionTicket ?? "",
+  };
+}
+
+export function applyPermanently(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  { config, target, isRunning }: PendingApply,
+  spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { current, nowMs } = facts;
+  const { drift, expectedSha256s = [] } = current?.spec ?? {};
+  const previous = {
+    clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
+    redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
+    ...drift && { drift },
+    ...expectedSha256s.length > 0 && { expectedSha256s },
+  };
+  const isConfirmation = current?.spec.trial !== undefined;
+  return {
+    kind: "write",
+    labels: machine.metadata.labels,
+    spec: {
+      ...spec,
+      ...newChange(facts, isRunning),
+      lastChange: changeOf(previous, spec, nowMs),
+      plannedTaints: plannedTaintsOf(current, config),
+      setsNodeLabels: true,
+      // Up to Talos 1.13, the previous configuration stays active until the reboot.
+      ...spec.preRebootBootId !== "" && {
+        expectedSha256s: expecting(
+          current?.spec,
+          drift?.sha256 ?? previous.clusterMachineConfigSha256,
+        ),
+      },
+    },
+    // Without a reboot, no event may trigger the next reconcile.
+    ...(isRunning ? { retryAfterMs: 1_000 } : {}),
+    action: {
+      kind: "apply",
+      target,
+      config: config.spec.data,
+      previous,
+      ...(isConfirmation ? { isConfirmation } : {}),
+      ...!isRunning && { isFirst: true },
+    },
+  };
+}
+
+/** The taints that this change, or an earlier one with a risk check for them, has added. */
+function plannedTaintsOf(
+  current: ApplyFacts["current"],
+  { spec }: PendingApply["config"],
+): string[] {
+  const { taints } = summarize(spec.data).node;
+  const added = addedTaints(current ? appliedOf(current).node.taints : [], taints);
+  return taints
+    .filter((taint) =>
+      added.includes(taint) || current?.spec.plannedTaints.includes(formatTaint(taint))
+    )
+    .map(formatTaint);
+}
+
+export function appliedSpec(
+  { metadata: { version }, spec: { data } }: Resource<typeof ClusterMachineConfig>,
+  sha256: string,
+  { status }: ApplyFacts,
+  /** The redacted configuration, if it was already computed. */
+  shown = "",
+) {
+  return {
+    redactedCurrentMachineConfig: shown || redactedText(data),
+    ...shown === "" && { secretHashes: secretHashesOf(data), secretHashesSha256: sha256 },
+    clusterMachineConfigVersion: String(version),
+    clusterMachineConfigSha256: sha256,
+    lastConfigError: "",
+    talosVersion: status?.spec.talosVersion ?? "",
+    schematicId: status?.spec.schematic?.fullId ?? "",
+  };
+}
+
+/** Leaves the machine unchanged, and requests a rollout slot if it needs one. */
+export function pause(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  waiting: Reason,
+  isReachable = false,
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> | Wait {
+  const { current, live, slotState, boot } = facts;
+  if (current === undefined) return wait(waiting);
+  const { changes, retryAfterMs } = planReturn(current, facts);
+  // If only the reboot call failed, the machine has the configuration, and no later dry run will
+  // report the reboot again.
+  const isRebootPending = current.spec.applyingSha256 && current.spec.preRebootBootId === boot;
+  const isHeld = isLocked(slotState) || facts.riskHold !== undefined;
+  const request = isTalosReady(live) ? SlotRequest.HEALTHY : SlotRequest.UNHEALTHY;
+  return {
+    ...kept(machine, current, {
+      ...changes,
+      preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
+      ...isHeld && current.spec.isRebootUnsent && { disruptionTicket: "" },
+      slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
+    }),
+    waiting,
+    ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+  };
+}

@@ -1,0 +1,340 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Applies the configuration to every cluster machine, and resets a machine that is removed.
+ *
+ * @module
+ */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import {
+  derived,
+  type FactsOf,
+  type GatherOptions,
+  group,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import {
+  GateState,
+  SlotRequest,
+  TrialStep,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { findDisruptionWait, findYield } from "../../safety/disruption/tickets.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineInstallation } from "../../../resources/machine/installation.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
+import { leaveCluster, type RemovalPorts } from "../removal/leave_cluster.ts";
+import { gatherRemovalFacts, REMOVAL_INPUTS } from "../removal/removal_facts.ts";
+import { planRemoval } from "../removal/removal_plan.ts";
+import {
+  CONFIG_RISK_SOURCES,
+  findConfigHold,
+  findNodeChange,
+} from "../../safety/config_risk/machine_facts.ts";
+import type { EtcdPort } from "../../safety/rollout/etcd_check.ts";
+import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/rollout/slot_state.ts";
+import { LIVE_STATUS } from "../../shared/live_status.ts";
+import { BOOT, TARGET } from "../../shared/talos_target.ts";
+import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./apply_plan.ts";
+import type { ApplyFacts } from "./apply_steps.ts";
+import { type ConfigAction, kept } from "../config_facts.ts";
+import { isSameConfig } from "../../config/config_text.ts";
+import { DISK_SELECTION_INPUTS } from "../../config/install/install_disk_selection.ts";
+import {
+  createInstallCheck,
+  type ImagePorts,
+  INSTALL_RISK_SOURCES,
+} from "../../safety/risk/image_change.ts";
+import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../install/encryption_gate.ts";
+import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
+import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
+import {
+  createHealthGate,
+  HEALTH_SOURCES,
+  type HealthGate,
+  type HealthPorts,
+} from "../../safety/health/gate.ts";
+import { storedCondition } from "../../safety/health/condition.ts";
+import { changesNetwork } from "../../../talos/config/effects/settings.ts";
+import type { ProbeCalls } from "../../../talos/probes.ts";
+import { ADMISSION, withProbes } from "../../safety/verification/admission.ts";
+import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
+import {
+  DRIFT_INPUTS,
+  type DriftFacts,
+  planDrift,
+  readUnexpectedConfig,
+  withDriftReason,
+} from "./drift_plan.ts";
+import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
+import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheckPorts,
+  runFinalCheck,
+  UNCHECKED,
+} from "../../safety/disruption/final_check.ts";
+import { applyInTryMode, isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
+import { apply, type ApplyPort, tryConfig } from "./apply_calls.ts";
+
+/** The Talos calls of this controller. */
+export type ConfigPort =
+  & RemovalPorts["talos"]
+  & HealthPorts["talos"]
+  & EtcdPort
+  & ApplyPort
+  & Pick<ProbeCalls, "probeDns">;
+
+/** The external dependencies of this controller. */
+export interface ConfigStatusPorts extends ImagePorts {
+  readonly talos: ConfigPort;
+  readonly kubernetes:
+    & RemovalPorts["kubernetes"]
+    & FinalCheckPorts["kubernetes"];
+  readonly clock: Clock;
+}
+
+const INPUTS = {
+  config: one(ClusterMachineConfig),
+  current: one(ClusterMachineConfigStatus),
+  status: PRESENT_STATUS,
+  cluster: derived({ found: parent(Cluster, LABEL_CLUSTER) }, ({ found }) => found?.metadata),
+  installation: one(MachineInstallation),
+  contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  requested: quiet(group(DISK_SELECTION_INPUTS)),
+  leaving: unread(group(REMOVAL_INPUTS)),
+  live: LIVE_STATUS,
+  summary: quiet(one(ClusterMachineStatus)),
+  health: HEALTH_SOURCES,
+  failure: one(HealthGateFailure),
+  etcdLoss: ETCD_LOSS_SOURCES,
+  etcdJoin: ETCD_JOIN_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
+  encryption: ENCRYPTION_SOURCES,
+  imageRisk: INSTALL_RISK_SOURCES,
+  risks: CONFIG_RISK_SOURCES,
+  ...DRIFT_INPUTS,
+  slotState: SLOT_STATE,
+  admission: ADMISSION,
+  disruption: derived({ own: one(MachineDisruption) }, ({ own }) => own?.spec),
+  isPowerCycle: quiet(
+    derived({ settings: MACHINE_SETTINGS }, ({ settings }) => settings.rebootMode === "powercycle"),
+  ),
+  awaitsUpgrade: derived(
+    { upgrade: one(MachineUpgrade) },
+    ({ upgrade }) => upgrade?.spec.slotRequest === SlotRequest.UNHEALTHY,
+  ),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  target: TARGET,
+  boot: BOOT,
+  isConnected: derived(
+    { machine: one(Machine) },
+    ({ machine }) => machine?.spec.connected ?? false,
+  ),
+};
+
+/** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
+export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
+  const startedMs = ports.clock.nowMs();
+  const gate = createHealthGate(ports);
+  const checkImage = createInstallCheck(ports);
+  return defineController({
+    name: "config.ClusterMachineConfigStatusController",
+    primary: ClusterMachine,
+    inputs: INPUTS,
+    output: ClusterMachineConfigStatus,
+    plansTeardown: true,
+    gather: async (machine, reader, options) => ({
+      stage: options.inputs.live?.stage,
+      running: isLeaving(machine, options.inputs) ? undefined : await readRunningConfig(
+        ports.talos,
+        { ...options.inputs, stage: options.inputs.live?.stage },
+        options.signal,
+      ),
+      unexpectedConfig: isLeaving(machine, options.inputs)
+        ? undefined
+        : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
+      trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
+      ...await checkHealth(ports, gate, machine, reader, options),
+      nodeChange: await findNodeChange(machine, options.inputs, reader),
+      isBroken: options.inputs.summary !== undefined &&
+        storedCondition(options.inputs.summary.spec, ports.clock.nowMs()) === "broken",
+      etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
+      imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
+      etcdJoinWait: await findEtcdJoinWait(machine, options.inputs, reader, ports.clock.nowMs()),
+      encryptionRisk: await findEncryptionRisk(machine, options.inputs, {
+        reader,
+        talos: ports.talos,
+        signal: options.signal,
+      }),
+      readLock: async () => await readInputs({ lock: CLUSTER_LOCK }, machine, reader),
+      startedMs,
+      silentSinceMs: Math.max(startedMs, silentSince(options.inputs) ?? ports.clock.nowMs()),
+      nowMs: ports.clock.nowMs(),
+      removal: !isLeaving(machine, options.inputs) ? undefined : await gatherRemovalFacts(
+        machine,
+        options.inputs,
+        reader,
+        { ports, signal: options.signal },
+      ),
+    }),
+    plan: planClusterMachineConfigStatus,
+    act: async (_machine, action, { signal, facts }) => {
+      switch (action.kind) {
+        case "try":
+          return await tryConfig(ports.talos, action, facts, signal);
+        case "trial":
+          return await applyInTryMode(ports.talos, action, signal);
+        case "apply":
+          await confirmDisk(ports.talos, action, facts, signal);
+          return await apply(ports.talos, action, facts, signal);
+        default:
+          return await leaveCluster(
+            ports,
+            { ...action, check: facts.removal?.check ?? UNCHECKED },
+            signal,
+          );
+      }
+    },
+  });
+}
+
+/** Decides the next call to the machine. */
+export function planClusterMachineConfigStatus(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts,
+): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
+  if (facts.current?.spec.removal !== undefined) {
+    return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
+  }
+  const plan = planImport(machine, facts) ?? planDrift(machine, facts) ??
+    withDriftReason(planInstalled(machine, facts, planApply), facts);
+  // The node goes back into service when the change is complete, or is given up.
+  return plan.kind === "write" && plan.spec.disruptionTicket && plan.spec.gate !== GateState.PENDING
+    ? { ...plan, spec: { ...plan.spec, disruptionTicket: "" } }
+    : plan;
+}
+
+/**
+ * Runs the risk check, the final check before a call that reboots the machine, and the health gate
+ * on a machine that was changed and gets no further call now.
+ */
+async function checkHealth(
+  ports: FinalCheckPorts,
+  gate: HealthGate,
+  machine: Resource<typeof ClusterMachine>,
+  reader: ReaderOf<typeof INPUTS>,
+  { inputs, signal }: GatherOptions<typeof INPUTS>,
+): Promise<Pick<ApplyFacts, "verdict" | "refusal" | "check" | "riskHold">> {
+  const { id } = machine.metadata;
+  const { current, live, slotState } = inputs;
+  const riskHold = await findConfigHold(machine, inputs, reader);
+  if (isLeaving(machine, inputs) || !current?.spec.gate || live === undefined) return { riskHold };
+  const isApplying = current.spec.applyingSha256 !== "" && riskHold === undefined &&
+    current.spec.lastConfigError === "" &&
+    findApplyBlocker(machine, { ...inputs, nowMs: ports.clock.nowMs() }) === undefined &&
+    inputs.admission.canaryWait === undefined;
+  const { disruptionTicket: ticket, preRebootBootId, trial, applyingSha256 } = current.spec;
+  const intent = { operation: "reboot", purpose: DisruptionPurpose.CONFIG, ticket } as const;
+  const check = applyingSha256 !== "" && preRebootBootId !== "" && (trial || isApplying)
+    ? await runFinalCheck(machine, intent, { ports, reader, signal })
+    : undefined;
+  // A machine that waits for its grant or its drain keeps its slot.
+  const refusal = !isApplying || trial
+    ? undefined
+    : findDisruptionWait(inputs.disruption, ticket)
+    ? findYield(inputs.disruption, ticket)
+    : check?.refusal;
+  const returnsSlot = refusal !== undefined || isSlotOutdated(inputs) ||
+    slotState.slot?.wave !== undefined &&
+      outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
+  if (isApplying && !returnsSlot) return { check };
+  // Every call that changes the machine is preceded by a write of its status.
+  const change = { ...slotState.slot, change: String(current.metadata.version) };
+  const verdict = await gate.check(id, change, reader, signal);
+  return { check, refusal, riskHold, verdict: withProbes(verdict, inputs.admission) };
+}
+
+function isLeaving(
+  { metadata }: Resource<typeof ClusterMachine>,
+  { slotState }: FactsOf<typeof INPUTS>,
+): boolean {
+  return metadata.phase !== "running" || slotState.isLeaving === true;
+}
+
+function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
+  const since = summary?.spec.silentSince;
+  return since && instantMs(since);
+}
+
+/**
+ * Reads the active configuration of a machine in try mode, after it has resolved the names that it
+ * resolved before. Other machines are not called.
+ */
+async function readTryModeConfig(
+  talos: ConfigPort,
+  nowMs: number,
+  options: GatherOptions<typeof INPUTS>,
+): Promise<TrialAnswer> {
+  const { inputs: { current, config, target, live, admission: { lookups = [] } }, signal } =
+    options;
+  const trial = current?.spec.trial;
+  if (
+    trial === undefined || trial.step === TrialStep.UNDONE || target === undefined ||
+    live === undefined
+  ) {
+    return "none";
+  }
+  const isEarly = !isTrialInEffect(trial, nowMs);
+  try {
+    // The lookups come first: after a rollback they would succeed with the old configuration.
+    const failures = isEarly
+      ? []
+      : await Promise.all(lookups.map((host) => talos.probeDns(target, host, { signal })));
+    const present = await talos.readConfiguration(target, { signal, timeoutMs: TRIAL_CALL_MS });
+    if (present === undefined) return "none";
+    const wanted = new TextDecoder().decode(config?.spec.data);
+    const isWanted = current?.spec.preRebootBootId
+      ? !changesNetwork(present, wanted)
+      : isSameConfig(present, wanted);
+    if (!isWanted) return "other";
+    if (isEarly) return "early";
+    if (failures.some(Boolean)) return "unresolved";
+    // A firewall or a sysctl can refuse new connections while the open one continues to work.
+    const again = await talos.readConfiguration(target, {
+      signal,
+      timeoutMs: TRIAL_CALL_MS,
+      onNewConnection: true,
+    });
+    return again === present ? "wanted" : "other";
+  } catch (error) {
+    if (!isSilence(error)) throw error;
+    return "none";
+  }
+}

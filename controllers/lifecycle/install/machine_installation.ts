@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tracks the Talos installation of every cluster machine. From Talos 1.14 on it also runs the
+ * installer.
+ *
+ * @module
+ */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../../base/clock.ts";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { redactParameters } from "../../../base/redact.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { derived, group, one, outside, parent, readInputs } from "../../../cosi/inputs.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
+import { ANNOTATION_LAST_FAILURE, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  MachineInstallation,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
+import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
+import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
+import { MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import {
+  createInstallCheck,
+  type ImagePorts,
+  INSTALL_RISK_SOURCES,
+} from "../../safety/risk/image_change.ts";
+import { CLUSTER_LOCK } from "../../safety/rollout/slot_state.ts";
+import { LIVE_STATUS } from "../../shared/live_status.ts";
+import { BOOT, TARGET } from "../../shared/talos_target.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import { confirmInstallDisk } from "../../config/install/install_disk_check.ts";
+import { DISK_SELECTION_INPUTS } from "../../config/install/install_disk_selection.ts";
+import { imageOfMachine, type InstallImageSource } from "../../config/install/install_image.ts";
+import { afterFailure, planMachineInstallation } from "../../config/install/installation_plan.ts";
+import { clear } from "../../safety/disruption/guards.ts";
+
+/** The Talos calls of an installation. */
+export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
+
+/** High, so that a slow image pull on one machine does not delay other machines. */
+const CONCURRENCY = 256;
+const ACT_TIMEOUT_MS = 60 * 60_000;
+/** How often an installer that an earlier call has started is checked, in ms. */
+const BUSY_POLL_MS = 2_000;
+
+function inputsOf(installImages: InstallImageSource, clock: Clock) {
+  return {
+    current: one(MachineInstallation),
+    contract: derived(
+      { version: parent(ClusterConfigVersion, LABEL_CLUSTER) },
+      ({ version }) => version?.spec.version ?? "",
+    ),
+    status: PRESENT_STATUS,
+    words: derived(
+      { snapshot: one(MachineStatusSnapshot) },
+      ({ snapshot }) => snapshot?.metadata.annotations[ANNOTATION_LAST_FAILURE] ?? "",
+    ),
+    told: one(ClusterMachineConfigStatus),
+    disk: one(MachineInstallDiskStatus),
+    /** For the final check of the disk before the installation. */
+    requested: group(DISK_SELECTION_INPUTS),
+    image: derived(
+      {
+        genOptions: one(MachineConfigGenOption),
+        version: parent(ClusterConfigVersion, LABEL_CLUSTER),
+        settings: MACHINE_SETTINGS,
+      },
+      ({ genOptions, version, settings }) =>
+        version && imageOfMachine(genOptions, version, installImages, settings),
+    ),
+    lock: CLUSTER_LOCK,
+    imageRisk: INSTALL_RISK_SOURCES,
+    nodeToken: WRITTEN_NODE_TOKEN,
+    live: LIVE_STATUS,
+    target: TARGET,
+    boot: BOOT,
+    nowMs: outside(() => clock.nowMs()),
+  };
+}
+
+export function machineInstallationController(
+  ports: ImagePorts & {
+    readonly talos: InstallPort;
+    readonly installImages: InstallImageSource;
+  },
+): Controller {
+  const { talos, clock, installImages } = ports;
+  const checkImage = createInstallCheck(ports);
+  return defineController({
+    name: "config.MachineInstallationController",
+    primary: ClusterMachine,
+    inputs: inputsOf(installImages, clock),
+    output: MachineInstallation,
+    concurrency: CONCURRENCY,
+    actTimeoutMs: ACT_TIMEOUT_MS,
+    gather: async (machine, reader, { inputs, signal }) => ({
+      imageHold: await checkImage(machine, inputs.live, reader, signal),
+      readLock: () => readInputs({ lock: CLUSTER_LOCK }, machine, reader),
+    }),
+    plan: planMachineInstallation,
+    act: async (_machine, action, { signal, facts }) => {
+      const { target } = action;
+      const cleared = async () => clear(target, { operation: "install" }, await facts.readLock());
+      if (action.kind === "reboot") return await talos.reboot(await cleared(), { signal });
+      await confirmInstallDisk(talos, target, facts.requested, action.disk, signal);
+      const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
+      const failed = (words: string) =>
+        afterFailure(failures, redactParameters(words), clock.nowMs());
+      const permitted = await cleared();
+      try {
+        const result = await talos.install(permitted, action, { signal });
+        if (result.kind === "installed") {
+          return { installed: true, systemDisk: action.disk, error: "" };
+        }
+        if (result.kind === "failed") return failed(result.words);
+        // The first error names the cause; the last one only says that the disk cannot boot.
+        return { error: earlier || redactParameters(result.words), wipedInBoot: target.boot };
+      } catch (error) {
+        if (signal.aborted || codeOf(error) === undefined) throw error;
+        return codeOf(error) === "failedPrecondition"
+          ? { retryAt: timestampFromMs(clock.nowMs() + BUSY_POLL_MS) }
+          : failed(formatError(error));
+      }
+    },
+  });
+}

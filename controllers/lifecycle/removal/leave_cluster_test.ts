@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { rejects } from "node:assert/strict";
+import { CodedError } from "../../../base/errors.ts";
+import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
+import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+
+const TARGET = { machineId: "m", address: "fdae::2", boot: "boot-1" };
+const { signal } = new AbortController();
+
+/** Ports of a machine with a configuration. */
+function createPorts(config?: string) {
+  const none = () => Promise.reject(new CodedError("internal", "Nobody asks for this here"));
+  const ports: RemovalPorts = {
+    talos: {
+      readConfiguration: () => Promise.resolve(config),
+      readDisks: none,
+      reset: none,
+      etcdLeave: none,
+      etcdMembers: none,
+      etcdStatus: none,
+      etcdRemoveMember: none,
+    },
+    kubernetes: { setUnschedulable: none, deleteNode: none },
+  };
+  return { ports };
+}
+
+Deno.test("leaveCluster() distinguishes an unconfigured machine from a just configured one", async () => {
+  const check = { kind: "check", target: TARGET, check: fakeFinalCheck() } as const;
+  await leaveCluster(createPorts().ports, check, signal);
+  // A machine in maintenance mode may have documents that give it no cluster role.
+  const partial = "apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: tcp://[fdae::1]:8092\n";
+  await leaveCluster(createPorts(partial).ports, check, signal);
+  const complete = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
+  await rejects(leaveCluster(complete.ports, check, signal), { code: "unavailable" });
+});
+
+Deno.test("leaveCluster() advises a force-remove in each step without a timeout", async () => {
+  const { ports } = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
+  const etcd = {
+    cluster: "c",
+    findAway: () => Promise.resolve([]),
+    memberId: 1n,
+    nodename: "",
+    addresses: [],
+    peers: [TARGET],
+    otherMemberIds: [],
+  };
+  for (const kind of ["leaveEtcd", "reset", "check"] as const) {
+    const action = { kind, target: TARGET, check: fakeFinalCheck(), etcd };
+    await rejects(leaveCluster(ports, action, signal), /batuta ctl machine release/, kind);
+  }
+});

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { createWorld, type World } from "../../safety/disruption/testing_world.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { gatherRemovalFacts } from "./removal_facts.ts";
+import { fakeTarget } from "../../safety/etcd/testing.ts";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { instantMs } from "../../../cosi/resource.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+
+/** Reads the facts of a removal that is at this step, in a cluster that the machine joined at `joinedMs`. */
+function gather(world: World, id: string, step: RemovalStep, joinedMs = 0) {
+  const { metadata, spec } = world.put(ClusterMachine, id, {});
+  const machine = { metadata: { ...metadata, created: timestampFromMs(joinedMs) }, spec };
+  const current = world.put(ClusterMachineConfigStatus, id, { removal: { step } });
+  const context = { ports: world.ports, signal: new AbortController().signal };
+  return gatherRemovalFacts(
+    machine,
+    { current, boot: "", target: fakeTarget(id) },
+    world.reader,
+    context,
+  );
+}
+
+Deno.test("a broken control plane leaves etcd at once, but only a release hastens its wipe", async () => {
+  const world = createWorld();
+  const refusalAt = async (step: RemovalStep) =>
+    (await gather(world, "a", step)).check.refusal?.code;
+  strictEqual(await refusalAt(RemovalStep.ETCD), "WaitingForDisruptionBudget");
+  world.put(TalosSessionStatus, "a", { connected: false });
+  world.expired = "a";
+  strictEqual(await refusalAt(RemovalStep.ETCD), undefined);
+  strictEqual(await refusalAt(RemovalStep.RESET), "WaitingForDisruptionBudget");
+  world.put(NodeForceDestroyRequest, "a", {});
+  strictEqual(await refusalAt(RemovalStep.RESET), undefined);
+});
+
+Deno.test("a removal wipes no data disk that was named during an earlier membership", async () => {
+  const world = createWorld();
+  const { metadata, spec } = world.put(DisruptionRequest, "w", {
+    dataDisks: [{ path: "/dev/sdb" }],
+  });
+  const askedMs = instantMs(metadata.created);
+  deepStrictEqual((await gather(world, "w", RemovalStep.RESET, askedMs)).dataDisks, spec.dataDisks);
+  deepStrictEqual((await gather(world, "w", RemovalStep.RESET, askedMs + 1)).dataDisks, []);
+});

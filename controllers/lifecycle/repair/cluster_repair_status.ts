@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The auto-repair controller: reboots and replaces unhealthy machines in clusters with a repair
+ * rule.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { group, unread } from "../../../cosi/inputs.ts";
+import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { NodePort } from "../../clusters/allocation/node_port.ts";
+import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
+import { planRepair, type RepairAction } from "./repair_plan.ts";
+import { createHealthGate } from "../../safety/health/gate.ts";
+import { type FinalCheckPorts, UNCHECKED } from "../../safety/disruption/final_check.ts";
+
+/** The dependencies of auto-repair. */
+export interface RepairPorts {
+  readonly talos: Pick<TalosApi, "reboot"> & FinalCheckPorts["talos"];
+  readonly kubernetes: FinalCheckPorts["kubernetes"];
+  readonly nodes: Pick<NodePort, "edit">;
+  readonly clock: Clock;
+}
+
+export function clusterRepairStatusController(ports: RepairPorts): Controller {
+  const { talos, nodes, clock } = ports;
+  const gate = createHealthGate(ports);
+  const startedMs = clock.nowMs();
+  return defineController({
+    name: "repair.ClusterRepairStatusController",
+    primary: ClusterMaintenance,
+    inputs: { cluster: unread(group(REPAIR_INPUTS)) },
+    output: ClusterRepairStatus,
+    gather: async (maintenance, reader, { signal }) => ({
+      found: maintenance.spec.repair &&
+        await gatherRepairFacts(maintenance, reader, { ports, gate, signal }),
+      nowMs: clock.nowMs(),
+      // A clock jump restarts the timeouts, as a server restart does.
+      startedMs: clock.bounds?.().steadySinceMs ?? startedMs,
+    }),
+    plan: ({ spec }, { found, nowMs, startedMs }) =>
+      found === undefined
+        ? { kind: "destroy", reason: "the cluster has no rule of repair" }
+        : planRepair(spec, { ...found, nowMs, startedMs }),
+    act: async (_maintenance, action: RepairAction, { facts, signal }) => {
+      if (action.kind === "reboot") {
+        const { target, isPowerCycle = false } = action;
+        const { check = UNCHECKED } = facts.found?.members.find(({ id }) =>
+          id === target.machineId
+        ) ?? {};
+        return await talos.reboot(await check.clear(target, signal), { signal, isPowerCycle });
+      }
+      const { [ANNOTATION_REPLACE]: successor = "", ...others } = action.node.metadata.annotations;
+      // Only a user names a successor, and auto-repair never overrides that.
+      if (successor !== "") return;
+      const mark = action.kind === "replace" ? { [ANNOTATION_REPLACE]: "" } : {};
+      await nodes.edit(action.node, { annotations: { ...others, ...mark } });
+    },
+  });
+}

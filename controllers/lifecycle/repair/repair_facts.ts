@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the state of a cluster's machines that auto-repair depends on. @module */
+
+import {
+  type FactsOf,
+  lookup,
+  many,
+  one,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { ClusterRepairStatusSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import {
+  ANNOTATION_NOT_READY_REASON,
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterRepairStatus,
+  REPAIR_PURPOSE,
+} from "../../../resources/maintenance/cluster_repair_status.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
+import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { repairTicketOf } from "../../safety/disruption/tickets.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
+import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
+import { HEALTH_SOURCES, type HealthGate } from "../../safety/health/gate.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheck,
+  type FinalCheckContext,
+  type Intent,
+  runFinalCheck,
+} from "../../safety/disruption/final_check.ts";
+import { decideCondition, readConditionEvidence } from "../../safety/health/condition.ts";
+
+/** The inputs that are read only for clusters with a repair rule. */
+export const REPAIR_INPUTS = {
+  cluster: one(Cluster),
+  statuses: many(ClusterMachineStatus, LABEL_CLUSTER),
+  nodes: many(MachineSetNode, LABEL_CLUSTER),
+  recovery: one(EtcdRecoveryStatus),
+  restore: one(RestoreCheck),
+  stored: one(ClusterRepairStatus),
+  slots: lookup(MachineSetSlots, MachineDisruption),
+  grants: unread(one(ClusterDisruptions)),
+  settings: unread(quiet(MACHINE_SETTINGS)),
+  targets: OTHER_TARGETS,
+  health: HEALTH_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
+};
+
+/** A machine of the cluster. */
+export interface RepairMember {
+  readonly id: string;
+  readonly isControlPlane: boolean;
+  /** Why the machine is not ready; absent if it is ready. */
+  readonly notReadyReason: string | undefined;
+  /** Why a rebooted machine that Talos reports ready has not passed the health gate yet. */
+  readonly healthGateReason?: string;
+  /** Why auto-repair skips this machine. */
+  readonly skipReason: string | undefined;
+  /** Absent once the machine is being removed from the cluster. */
+  readonly node: Resource<typeof MachineSetNode> | undefined;
+  readonly isConnected: boolean;
+  /** Set for a machine with an open repair case that can accept a reboot request. */
+  readonly target: TalosTarget | undefined;
+  /**
+   * The machine holds a rollout slot for its repair. After a state restore, the slot counts only
+   * once the server has read the machine.
+   */
+  readonly hasSlot: boolean;
+  /** Set while the machine has the slot for its reboot. */
+  readonly check?: FinalCheck;
+  /** It is due for replacement, but may only have lost its connection to this server. */
+  readonly isUnknown?: boolean;
+  readonly isPowerCycle?: boolean;
+  /** Its removal waits for the budget, a health check or a drain, which may need a repair first. */
+  readonly isRemovalStalled?: boolean;
+  readonly isFromClass: boolean;
+  readonly replacement: "none" | "asked" | "begun";
+}
+
+/** The inputs of auto-repair, besides its rule. */
+export interface RepairFacts {
+  readonly members: readonly RepairMember[];
+  readonly current: Pick<ClusterRepairStatusSpec, "cases" | "events">;
+  /** Why the cluster must not be changed: a lock, a restore or its deletion. */
+  readonly lock: string | undefined;
+  readonly nowMs: number;
+  /**
+   * Timeouts count from here at the earliest, so server downtime does not count against a machine.
+   */
+  readonly startedMs: number;
+}
+
+type Reader = ReaderOf<typeof REPAIR_INPUTS>;
+type Status = Resource<typeof ClusterMachineStatus>;
+
+/** Limits the not-ready reason, which comes from the machine and is stored in events. */
+const MAX_REASON_LENGTH = 300;
+
+/**
+ * Why a machine that a rollout broke is skipped: replacing it would let the rollout break the next
+ * one.
+ */
+const CHANGED = "it was healthy until a rollout changed it: fix or revert the change";
+
+/** Reads the cluster's machines, repair cases and locks. */
+export async function gatherRepairFacts(
+  maintenance: Resource<typeof ClusterMaintenance>,
+  reader: Reader,
+  { ports, gate, signal }: Omit<FinalCheckContext, "reader"> & { readonly gate: HealthGate },
+): Promise<Omit<RepairFacts, "nowMs" | "startedMs">> {
+  const inputs = await readInputs(REPAIR_INPUTS, maintenance, reader);
+  const current = inputs.stored?.spec ?? { cases: [], events: [] };
+  const nodes = new Map(inputs.nodes.map((node) => [node.metadata.id, node]));
+  const replaced = new Set(
+    inputs.nodes.map(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES]),
+  );
+  const { slots, changed } = await readSlots(inputs.statuses, reader);
+  const withCase = new Set(current.cases.map(({ machine }) => machine));
+  const members: RepairMember[] = [];
+  for (const status of inputs.statuses) {
+    const { id, labels, annotations } = status.metadata;
+    const node = nodes.get(id);
+    const reason = annotations[ANNOTATION_NOT_READY_REASON] ?? "the machine is not ready";
+    const isAsked = ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
+    const step = current.cases.find(({ machine }) => machine === id)?.step;
+    const evidence = step === "failed" &&
+      await readConditionEvidence(ports, status, reader, signal);
+    const verdict = step === "rebooted" && status.spec.ready
+      ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
+      : undefined;
+    const slot = slots.get(id);
+    members.push({
+      id,
+      ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
+      ...slot?.purpose === REPAIR_PURPOSE && step !== "rebooted" &&
+        await checkReboot(status, slot, { ports, reader, signal }),
+      isUnknown: evidence && !evidence.live &&
+        decideCondition(evidence, {}, ports.clock.nowMs()).kind === "unknown",
+      ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
+      isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
+      notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
+      skipReason: findSkipReason(status, node, slot?.purpose) ??
+        (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
+      node: node?.metadata.phase === "running" ? node : undefined,
+      isConnected: LABEL_CONNECTED in labels,
+      target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
+      hasSlot: slot?.purpose === REPAIR_PURPOSE && !inputs.restore?.spec.pending.includes(id),
+      isFromClass: LABEL_FROM_CLASS in (node?.metadata.labels ?? {}),
+      replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
+    });
+  }
+  return { members, current, lock: lockOf(inputs) };
+}
+
+async function isStalled(id: string, reader: Reader): Promise<boolean> {
+  const disruption = (await reader.find(MachineDisruption, id))?.spec;
+  return disruption !== undefined && !disruption.hasStarted &&
+    disruption.reasonCode !== RemovalReason.DrainingNode.code;
+}
+
+async function checkReboot(status: Status, slot: MachineSlot, context: FinalCheckContext) {
+  const { settings } = await readInputs({ settings: MACHINE_SETTINGS }, status, context.reader);
+  const intent: Intent = {
+    operation: "repair",
+    purpose: DisruptionPurpose.REPAIR,
+    ticket: repairTicketOf(slot),
+  };
+  return {
+    check: await runFinalCheck(status, intent, context),
+    isPowerCycle: settings.rebootMode === "powercycle",
+  };
+}
+
+function lockOf({ cluster, recovery }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
+  if (cluster?.metadata.phase !== "running") return "the cluster is being removed";
+  return (clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery))?.message;
+}
+
+/** Each machine's slot, and the healthy machines that an open rollout has changed. */
+async function readSlots(
+  statuses: readonly Status[],
+  reader: Reader,
+): Promise<{ slots: Map<string, MachineSlot>; changed: Set<string> }> {
+  const sets = new Set(statuses.map(({ metadata }) => metadata.labels[LABEL_MACHINE_SET] ?? ""));
+  const found = await Promise.all([...sets].map((set) => reader.find(MachineSetSlots, set)));
+  const slots = found.flatMap((each) => each?.spec.slots ?? []);
+  const changed = found.flatMap((each) => each?.spec.changed ?? []).filter(({ wasWell }) =>
+    wasWell
+  );
+  return {
+    slots: new Map(slots.map((slot) => [slot.machine, slot])),
+    changed: new Set(changed.map(({ machine }) => machine)),
+  };
+}
+
+function findSkipReason(
+  { metadata, spec }: Status,
+  node: RepairMember["node"],
+  purpose = REPAIR_PURPOSE,
+): string | undefined {
+  // Its replacements would probably fail in the same way, until the class has no machines left.
+  if (!(ANNOTATION_WAS_READY in metadata.annotations)) return "it has never been ready";
+  if (purpose !== REPAIR_PURPOSE) return "it is going through a change in a rollout";
+  if (machineLockOf(node?.metadata) !== undefined) return "it is locked";
+  const isOff = spec.stage === Stage.SHUTTING_DOWN || spec.stage === Stage.POWERED_OFF;
+  return isOff ? "it was shut down" : undefined;
+}
+
+async function findRebootable(
+  { metadata, spec: { stage, silentSince } }: Status,
+  reader: Reader,
+): Promise<TalosTarget | undefined> {
+  const isUp = stage === Stage.RUNNING || stage === Stage.BOOTING;
+  if (!isUp || silentSince !== undefined) return undefined;
+  const machine = await reader.find(Machine, metadata.id);
+  return machine?.spec.connected === true ? await findTarget(machine, reader) : undefined;
+}

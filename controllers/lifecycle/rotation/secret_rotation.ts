@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The controller that rotates the Talos CA or the Kubernetes CA of a cluster, step by step.
+ *
+ * It applies nothing itself. The cluster's secrets follow the stored step, machine configurations
+ * follow the secrets, and the normal rollout applies them.
+ *
+ * @module
+ */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { messageOf, type Reason } from "../../../base/reason.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type FactsOf, one } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import { instantMs, type Metadata, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { PodRestartStatusSpec_Phase as PodPhase } from "../../../proto/gen/batuta/rotation_pb.ts";
+import {
+  SecretRotationSpec_Component as Component,
+  SecretRotationSpec_Status as Status,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterTaint,
+} from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import {
+  ClusterSecretsRotationStatus,
+  PodRestartStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../../resources/rotation/rotation.ts";
+import {
+  bundleOfSecrets,
+  CA_KINDS,
+  type RotatableCa,
+} from "../../../talos/config/secrets/bundle.ts";
+import { CA_LIFETIME_MS, createCa } from "../../../talos/config/secrets/pki.ts";
+import type { TeardownPort } from "../../shared/teardown_port.ts";
+import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { BLOCKER_SOURCES, findBlockers, type VerificationPorts } from "./blockers.ts";
+import {
+  CLOCK_LEEWAY_MS,
+  rotationOf,
+  type Step,
+  stepsOf,
+  storedPair,
+} from "../../shared/rotation_steps.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
+import { validityOf } from "../../../base/clock.ts";
+
+const INPUTS = {
+  os: one(RotateTalosCA),
+  k8s: one(RotateKubernetesCA),
+  current: one(SecretRotation),
+  shown: one(ClusterSecretsRotationStatus),
+  secrets: one(ClusterSecret),
+  bootstrap: one(ClusterBootstrapStatus),
+  maintenance: one(ClusterMaintenance),
+  talos: one(TalosUpgradeStatus),
+  rollout: one(KubernetesRollout),
+  recovery: one(EtcdRecoveryStatus),
+  taint: one(ClusterTaint),
+  pods: one(PodRestartStatus),
+  sources: BLOCKER_SOURCES,
+};
+
+interface RotationFacts extends FactsOf<typeof INPUTS> {
+  readonly blockers: readonly Reason[];
+  readonly nowMs: number;
+}
+
+/** The action generates a new CA, or removes the cluster's break-glass taint. */
+type RotationPlan = Plan<typeof SecretRotation, RotatableCa | "untaint">;
+
+const AUTHORITIES = [
+  { name: "os", component: Component.TALOS_CA },
+  { name: "k8s", component: Component.KUBERNETES_CA },
+] as const;
+
+/** The polling interval, in ms. A machine that becomes reachable triggers no reconciliation. */
+const REQUEUE_MS = 2_000;
+/** The polling interval for a step without progress, which can last for days. */
+const SLOW_REQUEUE_MS = 20_000;
+const NAMED_BLOCKERS = 10;
+
+export function secretRotationController(
+  ports: VerificationPorts & { readonly teardown: TeardownPort },
+): Controller {
+  const { clock, teardown } = ports;
+  return defineController({
+    name: "rotation.SecretRotationController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: SecretRotation,
+    gather: async (cluster, reader, options) => {
+      const rotation = rotationOf(options.inputs.current);
+      const blockers = rotation === undefined
+        ? []
+        : await findBlockers(cluster, rotation, reader, { ...ports, signal: options.signal });
+      return { blockers, nowMs: clock.nowMs() };
+    },
+    plan: planSecretRotation,
+    act: async ({ metadata: { id } }, action, { signal }) => {
+      if (action === "untaint") return await teardown.tearDown(ClusterTaint, [id], { signal });
+      const validity = validityOf(clock, CA_LIFETIME_MS, CLOCK_LEEWAY_MS);
+      const made = await createCa({ ...CA_KINDS[action], ...validity });
+      return { extraCerts: { [action]: storedPair(made) } };
+    },
+  });
+}
+
+function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
+  const { current, shown } = facts;
+  const rotation = rotationOf(current);
+  if (current === undefined || rotation === undefined) return planBeginning(cluster, facts);
+  const { authority, step } = rotation;
+  const podWait = authority === "k8s" && facts.blockers.length === 0
+    ? findPodWait(step, facts)
+    : undefined;
+  const [blockers, awaitsPods] = podWait ? [[podWait], true] : [facts.blockers, false];
+  const at = (
+    { name: rotationStep, phase }: Step,
+    blockers = "",
+  ) => ({
+    kind: "write",
+    spec: { ...current.spec, phase, rotationStep, blockers, awaitsPods },
+  } as const);
+  const [first] = blockers;
+  if (first !== undefined) {
+    const more = blockers.length - NAMED_BLOCKERS;
+    const message = blockers.slice(0, NAMED_BLOCKERS).map(messageOf).join("; ") +
+      (more > 0 ? `; and ${more} more` : "");
+    // The restarts go on during a pause, and may stall for a reason of their own.
+    const isRestarting = awaitsPods && step.name === RotationStep.ISSUE_FIRST &&
+      facts.pods?.spec.phase === PodPhase.RESTARTING;
+    const waiting = (isRestarting ? clusterLockOf(cluster.metadata) : whyHeld(cluster, facts)) ??
+      { ...first, message };
+    const isStill = waiting.message === current.spec.blockers &&
+      facts.nowMs - writtenMs(current.metadata) > SLOW_REQUEUE_MS;
+    return {
+      ...at(step, waiting.message),
+      waiting,
+      retryAfterMs: isStill ? SLOW_REQUEUE_MS : REQUEUE_MS,
+    };
+  }
+  // Stay in each phase until its status is published, so that a waiting client sees the rotation.
+  if (shown?.spec.phase !== step.phase) return at(step);
+  const [next] = stepsOf(authority, step);
+  // Clearing the spec deletes the private key of the old CA.
+  const ended = { kind: "write", spec: { started: current.spec.started } } as const;
+  return { ...(next === undefined ? ended : at(next)), retryAfterMs: 0 };
+}
+
+/** The control planes switch after the probes' baseline, and the workers after the restarts. */
+function findPodWait({ name }: Step, { current, pods }: RotationFacts): Reason | undefined {
+  const own = pods?.spec.rotation === (current?.spec.started.k8s?.request ?? "")
+    ? pods.spec
+    : undefined;
+  const needed = name === RotationStep.ACCEPT ? PodPhase.PREPARED : PodPhase.DONE;
+  if (own !== undefined && own.phase >= needed) return undefined;
+  return own?.reason
+    ? storedReason(own.reasonCode, own.reason)
+    : OperationReason.CARotationInProgress("preparing the restart of the system pods");
+}
+
+function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
+  const { current, secrets, shown, taint, nowMs } = facts;
+  const started = current?.spec.started ?? {};
+  const idle = { kind: "write", spec: { started } } as const;
+  for (const { name, component } of AUTHORITIES) {
+    const request = nameOfRequest(facts[name]?.metadata, shown?.metadata);
+    if (request === undefined || started[name]?.request === request) continue;
+    const waiting = whyNotYet(cluster, facts);
+    if (waiting !== undefined || secrets === undefined) {
+      const reason = waiting ?? ClusterReason.WaitingForDependency("the cluster's secrets");
+      const spec = { started, blockers: reason.message };
+      return { ...idle, spec, waiting: reason, retryAfterMs: SLOW_REQUEUE_MS };
+    }
+    const [first] = stepsOf(name);
+    if (first === undefined) throw new TypeError(`The rotation of the ${name} CA has no steps`);
+    const certs = { [name]: storedPair(bundleOfSecrets(secrets.spec).certs[name]) };
+    return {
+      kind: "write",
+      spec: {
+        status: Status.IN_PROGRESS,
+        phase: first.phase,
+        component,
+        certs,
+        rotationStep: first.name,
+        started: { ...started, [name]: { request, time: timestampFromMs(nowMs) } },
+      },
+      action: name,
+    };
+  }
+  if (current === undefined) return { kind: "destroy", reason: "no rotation was asked for" };
+  const issuedMs = instantMs(taint?.spec.lastIssued);
+  const isClean = AUTHORITIES.every(({ name }) => instantMs(started[name]?.time) > issuedMs);
+  return taint?.metadata.phase === "running" && isClean ? { ...idle, action: "untaint" } : idle;
+}
+
+/**
+ * Identifies a rotation request. A request that is older than the status is ignored: it was for an
+ * earlier cluster with this name, or for a release without CA rotation.
+ */
+function nameOfRequest(request?: Metadata, status?: Metadata): string | undefined {
+  if (request?.phase !== "running" || status === undefined) return undefined;
+  const askedMs = writtenMs(request);
+  return askedMs < instantMs(status.created) ? undefined : `${askedMs}/${request.version}`;
+}
+
+function whyNotYet(
+  cluster: Resource<typeof Cluster>,
+  facts: RotationFacts,
+): Reason | undefined {
+  const queued = OperationReason.CARotationInProgress;
+  if (facts.bootstrap?.spec.bootstrapped !== true) {
+    return queued("the cluster is not bootstrapped yet");
+  }
+  if (isTalosUpgrading(cluster, facts.talos)) {
+    return queued("waiting for the Talos upgrade to finish");
+  }
+  if (isKubernetesUpgrading(facts.rollout?.spec)) {
+    return queued("waiting for the Kubernetes upgrade to finish");
+  }
+  return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
+}
+
+/** The lock, pause or closed maintenance window that blocks all rollouts of the cluster. */
+function whyHeld(
+  { metadata }: Resource<typeof Cluster>,
+  { maintenance, nowMs }: RotationFacts,
+): Reason | undefined {
+  return clusterLockOf(metadata) ?? findHold(maintenance?.spec, nowMs)?.blocker;
+}

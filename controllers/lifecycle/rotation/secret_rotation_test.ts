@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { match, ok, strictEqual } from "node:assert/strict";
+import { systemClock } from "../../../base/clock.ts";
+import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { PodRestartStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/rotation_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterTaint,
+} from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import {
+  ClusterSecretsRotationStatus,
+  PodRestartStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+  SecretRotation,
+} from "../../../resources/rotation/rotation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_session.ts";
+import { clusterSecretsController } from "../../clusters/cluster_secrets.ts";
+import { talosConfigController } from "../../clusters/talos_config.ts";
+import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";
+import { secretRotationController } from "./secret_rotation.ts";
+import { withoutPods } from "./testing.ts";
+
+/** A cluster without machines, so that nothing blocks a step. */
+function start(others = [withoutPods()]): Harness {
+  const unasked = () => Promise.reject(new Error("There are no machines"));
+  const ports = { clock: systemClock, visit: unasked, kubernetes: { health: unasked } };
+  const harness: Harness = startHarness(
+    clusterSecretsController(ports),
+    talosConfigController(ports),
+    clusterSecretsRotationStatusController(),
+    ...others,
+    secretRotationController({
+      ...ports,
+      teardown: { tearDown: (type) => harness.teardown(type, "c") },
+    }),
+  );
+  return harness;
+}
+
+async function createCluster(harness: Harness, annotations = {}): Promise<void> {
+  await harness.create(ClusterConfigVersion, "c", { version: "v1.6" });
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await harness.settled();
+  await harness.create(Cluster, "c", {}, { annotations });
+  await harness.eventually(TalosConfig, "c");
+  await harness.settled();
+}
+
+Deno.test("a request that was stored before the server knew the cluster rotates nothing", async () => {
+  await using harness = start();
+  await harness.create(RotateTalosCA, "c", {});
+  await createCluster(harness);
+  strictEqual(await harness.find(SecretRotation, "c"), undefined);
+});
+
+Deno.test("a rotation does not begin in a locked cluster, and says so", async () => {
+  await using harness = start();
+  await createCluster(harness, { [ANNOTATION_CLUSTER_LOCKED]: "" });
+  await harness.create(RotateTalosCA, "c", {});
+  const { spec } = await harness.eventually(
+    ClusterSecretsRotationStatus,
+    "c",
+    ({ spec }) => match(spec.step, /is locked/),
+  );
+  strictEqual(spec.phase, 0);
+});
+
+Deno.test("the taint is removed only when both CAs are newer than the last credentials", async () => {
+  await using harness = start();
+  await createCluster(harness);
+  const untilRotated = async (count: number): Promise<void> => {
+    await harness.eventually(
+      SecretRotation,
+      "c",
+      ({ spec }) => ok(spec.phase === 0 && Object.keys(spec.started).length === count),
+    );
+    await harness.settled();
+  };
+  await harness.create(RotateTalosCA, "c", {});
+  await untilRotated(1);
+  await harness.create(ClusterTaint, "c", { lastIssued: timestampFromMs(Date.now() - 1) });
+  await harness.create(RotateKubernetesCA, "c", {});
+  await untilRotated(2);
+  strictEqual((await harness.find(ClusterTaint, "c"))?.metadata.phase, "running");
+  await harness.update(RotateTalosCA, "c", {}, { annotations: { timestamp: "2" } });
+  await harness.eventually(
+    ClusterTaint,
+    "c",
+    ({ metadata }) => strictEqual(metadata.phase, "tearingDown"),
+  );
+});
+
+Deno.test("the Kubernetes CA is switched after a baseline, and dropped after the restarts", async () => {
+  await using harness = start([]);
+  await createCluster(harness);
+  await harness.create(PodRestartStatus, "c", { rotation: "earlier", phase: Phase.DONE });
+  await harness.create(RotateKubernetesCA, "c", {});
+  for (
+    const [step, phase] of [[RotationStep.ACCEPT, Phase.PREPARED], [
+      RotationStep.ISSUE_FIRST,
+      Phase.DONE,
+    ]] as const
+  ) {
+    const { spec } = await harness.eventually(
+      SecretRotation,
+      "c",
+      ({ spec }) => ok(spec.awaitsPods && spec.rotationStep === step),
+    );
+    await harness.update(PodRestartStatus, "c", {
+      rotation: spec.started.k8s?.request ?? "",
+      phase,
+    });
+  }
+  await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
+});

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs the Job of a KubernetesHealthCheck before a machine is taken down, and when a staged
+ * upgrade asks for it.
+ *
+ * The Job has a fixed name and is marked with the run it belongs to. A Job that is left over from
+ * an earlier run is replaced, and its result is not used.
+ *
+ * @module
+ */
+
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { createHash } from "node:crypto";
+import type { Clock } from "../../../base/clock.ts";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { derived, every, type FactsOf, one, parent } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { JobCalls, JobRun } from "../../../kubernetes/jobs.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../../proto/gen/omni/specs_pb.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../../resources/kubernetes/health_check.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  checkRoundOf,
+  hasEnded,
+  StagedUpgrade,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { readCheckJob } from "./check_job.ts";
+
+const INPUTS = {
+  budget: parent(ClusterDisruptions, LABEL_CLUSTER),
+  stagedRound: derived(
+    { upgrades: every(StagedUpgrade) },
+    ({ upgrades }, { metadata: { labels } }) =>
+      upgrades.flatMap(({ spec }) => hasEnded(spec) ? [] : spec.clusters)
+        .filter(({ name }) => name === labels[LABEL_CLUSTER]).map(checkRoundOf).find(Boolean),
+  ),
+  current: one(KubernetesHealthCheckStatus),
+  ...KUBERNETES_TARGET_INPUTS,
+};
+
+type CheckFacts = FactsOf<typeof INPUTS> & {
+  readonly target: KubernetesTarget | undefined;
+  readonly nowMs: number;
+};
+
+/** The action that checks a Job, and creates it if it does not exist. */
+interface RunJob {
+  readonly target: KubernetesTarget;
+  readonly job: JobRun;
+}
+
+const INTERVAL_MS = 30_000;
+/** The polling interval for a running Job. */
+const POLL_MS = 1_000;
+
+export function healthCheckController(
+  { kubernetes, clock }: { readonly kubernetes: JobCalls; readonly clock: Clock },
+): Controller {
+  return defineController({
+    name: "upgrade.HealthCheckController",
+    primary: KubernetesHealthCheck,
+    inputs: INPUTS,
+    output: KubernetesHealthCheckStatus,
+    gather: async ({ metadata: { labels } }, reader) => ({
+      target: await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader),
+      nowMs: clock.nowMs(),
+    }),
+    plan: planHealthCheck,
+    act: async (_check, { target, job }, { signal }) => {
+      try {
+        const result = await kubernetes.runJob(target, job, { signal });
+        if (result.kind === "running") return;
+        return result.kind === "passed"
+          ? { state: CheckState.PASSED, error: "", output: "" }
+          : { state: CheckState.FAILED, error: result.reason, output: result.output };
+      } catch (error) {
+        if (codeOf(error) === undefined || signal.aborted) throw error;
+        return { state: CheckState.FAILED, error: formatError(error), output: "" };
+      }
+    },
+  });
+}
+
+function planHealthCheck(
+  { metadata, spec }: Resource<typeof KubernetesHealthCheck>,
+  { budget, stagedRound, current, target, nowMs }: CheckFacts,
+): Plan<typeof KubernetesHealthCheckStatus, RunJob> {
+  const round = budget?.spec.checkRound ?? stagedRound;
+  const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
+  const write = { kind: "write", labels } as const;
+  if (round === undefined || target === undefined) {
+    const hasResult = current !== undefined && current.spec.state !== CheckState.RUNNING;
+    return { ...write, spec: hasResult ? { ...current.spec, checkRound: undefined } : {} };
+  }
+  const before = current?.spec.checkRound === round ? current.spec : undefined;
+  if (before?.state === CheckState.PASSED) return { ...write, spec: before };
+  const job = readCheckJob(spec.job);
+  if (typeof job === "string") {
+    return {
+      ...write,
+      spec: { state: CheckState.FAILED, error: `spec.job ${job}`, checkRound: round },
+    };
+  }
+  const intervalMs = spec.interval && durationMs(spec.interval) || INTERVAL_MS;
+  const leftMs = Number(current?.metadata.updated?.seconds ?? 0n) * 1_000 + intervalMs - nowMs;
+  if (before?.state === CheckState.FAILED && leftMs > 0) {
+    return { ...write, spec: before, retryAfterMs: leftMs };
+  }
+  const name = `batuta-check-${shortHash(metadata.id)}`;
+  // The output of the previous run is kept until this run ends.
+  const running = {
+    state: CheckState.RUNNING,
+    error: before?.error ?? "",
+    output: before?.output ?? "",
+    jobNamespace: job.namespace,
+    jobName: name,
+    checkRound: round,
+  };
+  if (before?.state !== CheckState.RUNNING) return { ...write, spec: running, retryAfterMs: 0 };
+  const action = { target, job: { ...job, name, mark: shortHash(round + spec.job) } };
+  return { ...write, spec: running, action, retryAfterMs: POLL_MS };
+}
+
+function shortHash(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Upgrades every cluster machine to its desired Talos version and schematic. @module */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { wait } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineStatusEvent_MachineStage as EventStage } from "../../../proto/gen/talos/machine_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import {
+  type FactsOf,
+  lookup,
+  one,
+  parent,
+  partitioned,
+  quiet,
+  type ReaderOf,
+} from "../../../cosi/inputs.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+  MachineConfigGenOption,
+} from "../../../resources/config/machine_config.ts";
+import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineInstallation } from "../../../resources/machine/installation.ts";
+import { MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { talosOf } from "../../../resources/talos/compatibility.ts";
+import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
+import { OfferedTalosVersion, UpgradeRollout } from "../../../resources/talos/talos_version.ts";
+import { parseContract } from "../../../talos/config/contract.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { RUNS_SIGNED_IMAGE } from "../../config/image/running_image.ts";
+import type { SchematicPort } from "../../config/image/schematic_change.ts";
+import {
+  installImage,
+  type InstallImageSource,
+  installSourceOf,
+  namesSchematic,
+} from "../../config/install/install_image.ts";
+import { createHealthGate, type GatedChange, HEALTH_SOURCES } from "../../safety/health/gate.ts";
+import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
+import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
+import type { NodeReference } from "../../safety/disruption/drain.ts";
+import { hasOwnImage } from "../../safety/risk/image_change.ts";
+import { createSchematicReader } from "../../safety/risk/schematic_texts.ts";
+import { slotStateOf } from "../../safety/rollout/slot_state.ts";
+import { LIVE_STATUS } from "../../shared/live_status.ts";
+import { TARGET } from "../../shared/talos_target.ts";
+import { withProbes } from "../../safety/verification/admission.ts";
+import { REBOOT_ADMISSION } from "../../safety/verification/reboot_plan.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import { rememberedTalos } from "../../config/image/earlier_images.ts";
+import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
+import { type Image, isSameImage } from "../../config/image/system_image.ts";
+import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
+import { admissionKeyOf, machineOfKey } from "./upgrade_facts.ts";
+import { planMachineUpgrade } from "./upgrade_plan.ts";
+import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  FINAL_CHECK_SOURCES,
+  type FinalCheckPorts,
+  runFinalCheck,
+} from "../../safety/disruption/final_check.ts";
+import { upgradeTicketOf } from "../../safety/disruption/tickets.ts";
+
+const INPUTS = {
+  current: one(MachineUpgrade),
+  disruption: one(MachineDisruption),
+  probes: REBOOT_ADMISSION,
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  settings: MACHINE_SETTINGS,
+  contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  rollout: partitioned(UpgradeRollout, LABEL_CLUSTER, (spec) => ({
+    shared: spec?.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    own: [spec?.admitted ?? [], spec?.upNext ?? []].flatMap((keys, list) =>
+      keys.map((key) => [machineOfKey(key), [list, key]] as const)
+    ),
+  })),
+  schematic: one(SchematicConfiguration),
+  genOptions: quiet(one(MachineConfigGenOption)),
+  config: one(ClusterMachineConfig),
+  installation: one(MachineInstallation),
+  snapshot: quiet(one(MachineStatusSnapshot)),
+  told: one(ClusterMachineConfigStatus),
+  identity: quiet(one(ClusterMachineIdentity)),
+  status: PRESENT_STATUS,
+  nodeToken: WRITTEN_NODE_TOKEN,
+  live: LIVE_STATUS,
+  slotState: slotStateOf(MachineUpgrade, "upgrade"),
+  target: TARGET,
+  healthSources: HEALTH_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
+  offered: lookup(OfferedTalosVersion),
+  signed: quiet(RUNS_SIGNED_IMAGE),
+  ...UPGRADE_RISK_INPUTS,
+  ...KUBERNETES_TARGET_INPUTS,
+};
+
+/** High, so that a slow image pull on one machine does not delay other machines. */
+const CONCURRENCY = 256;
+const ACT_TIMEOUT_MS = 65 * 60_000;
+/** The steps that end in a reboot. Older Talos versions reboot as part of the installation. */
+const BEFORE_REBOOT = [Step.PREPARE_ETCD, Step.INSTALL, Step.REBOOT];
+
+export function machineUpgradeController(
+  ports: UpgradePorts & FinalCheckPorts & {
+    readonly installImages: InstallImageSource;
+    readonly schematics?: SchematicPort;
+  },
+): Controller {
+  const gate = createHealthGate(ports);
+  const read = createSchematicReader(ports);
+  return defineController({
+    name: "upgrade.MachineUpgradeController",
+    primary: ClusterMachine,
+    inputs: INPUTS,
+    output: MachineUpgrade,
+    concurrency: CONCURRENCY,
+    actTimeoutMs: ACT_TIMEOUT_MS,
+    gather: async (machine, reader, { inputs, signal }) => {
+      const { id } = machine.metadata;
+      const change = gatedChange(inputs);
+      const health = change &&
+        withProbes(await gate.check(id, change, reader, signal), inputs.probes);
+      const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
+      const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
+      if (facts === undefined) return { upgrade: undefined };
+      const sources = { reader, read, installImages: ports.installImages, signal };
+      const findRisks = await prepareRiskCheck(machine, { ...inputs, ...facts }, sources);
+      const record = inputs.live && inputs.current?.spec;
+      const check = record && BEFORE_REBOOT.includes(record.step)
+        ? await runFinalCheck(machine, {
+          operation: record.installed === undefined ? "install" : "reboot",
+          purpose: DisruptionPurpose.UPGRADE,
+          ticket: upgradeTicketOf(record),
+        }, { ports, reader, signal })
+        : undefined;
+      return { upgrade: { ...facts, health, check, findRisks } };
+    },
+    plan: (machine, { upgrade }) =>
+      upgrade === undefined
+        ? wait(ClusterReason.WaitingForDependency("the machine's schematic"))
+        : planMachineUpgrade(machine, upgrade),
+    act: async (_machine, action, { facts: { upgrade }, signal }) =>
+      upgrade && await runUpgradeCall(ports, action, upgrade, signal),
+  });
+}
+
+/** The change that the health gate checks: after the reboot, and after the gate has failed. */
+function gatedChange(
+  { current, slotState }: FactsOf<typeof INPUTS>,
+): GatedChange | undefined {
+  if (current === undefined) return undefined;
+  const { step, failure, installed, target } = current.spec;
+  const isGated = step === Step.RECOVER ||
+    step === Step.NONE && failure !== "" && isSameImage(installed, target);
+  return isGated ? { ...slotState.slot, change: admissionKeyOf(current) } : undefined;
+}
+
+async function gatherFacts(
+  machineId: string,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+  source: InstallImageSource,
+  nowMs: number,
+): Promise<Omit<CallFacts, "health" | "findRisks"> | undefined> {
+  const { current, cluster, settings, contract, schematic, status, live, told } = inputs;
+  if (cluster === undefined || schematic === undefined || contract === undefined) return undefined;
+  const imageOf = async (version: string, schematic: string): Promise<Image> => {
+    const offered = await reader.find(OfferedTalosVersion, version);
+    // Machines may still run a version that is no longer offered.
+    const known = [current?.spec.installed, current?.spec.target].find((image) =>
+      image?.version === version
+    );
+    return {
+      version,
+      schematic,
+      talos: offered === undefined
+        ? known?.talos ?? rememberedTalos(current, version)
+        : talosOf(offered),
+    };
+  };
+  const wanted = await imageOf(cluster.spec.talosVersion, schematic.spec.schematicId);
+  const first = inputs.genOptions?.spec.installImage;
+  const seen = live && status?.spec.schematic && {
+    talos: status.spec.talosVersion.replace(/^v/, ""),
+    schematic: namesSchematic(source.template) ? status.spec.schematic.fullId : undefined,
+  };
+  const target = inputs.target ?? { machineId, address: "", boot: "" };
+  const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
+  const { admitted = [], upNext = [] } = inputs.rollout?.spec ?? {};
+  return {
+    current,
+    wanted,
+    live,
+    seen,
+    target,
+    nowMs,
+    slotState: inputs.slotState,
+    boot: target.boot,
+    isDecided: schematic.spec.talosVersion === wanted.version,
+    schematicError: schematic.metadata.annotations[ANNOTATION_SCHEMATIC_ERROR],
+    whyUnfit: () => whyUnfit(wanted, seen, status, config()),
+    first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
+    isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
+    isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
+      !inputs.installation?.spec.installingInBoot && isTooOld(status, contract),
+    isRebooting: Boolean(told?.spec.preRebootBootId) ||
+      live?.stage === Stage.MACHINE_STAGE_REBOOTING ||
+      inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
+    hasNodeToken: inputs.nodeToken !== undefined,
+    isAdmitted: current !== undefined && admitted.includes(admissionKeyOf(current)),
+    isUpNext: current !== undefined && upNext.includes(admissionKeyOf(current)),
+    attempt: settings.upgradeAttempt ?? "",
+    disruption: inputs.disruption?.spec,
+    baselineWait: inputs.probes.baselineWait,
+    hasFailedElsewhere: inputs.rollout?.spec.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    drainTimeoutMs: settings.drainTimeoutMs,
+    isPowerCycle: settings.rebootMode === "powercycle",
+    hasPinnedEtcd: () => pinsEtcdImage(config()),
+    node: await findNode(cluster.metadata.id, inputs, reader),
+    ...installerFacts(inputs, contract, source),
+  };
+}
+
+function installerFacts(
+  { config, genOptions, status, signed, settings }: FactsOf<typeof INPUTS>,
+  contract: Resource<typeof ClusterConfigVersion>,
+  source: InstallImageSource,
+): Pick<CallFacts, "hasInstallArgs" | "hasOwnImage" | "referenceOf"> {
+  const text = (): string => new TextDecoder().decode(config?.spec.data);
+  return {
+    hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(text()),
+    hasOwnImage: () => hasOwnImage({ config, genOptions, contract, settings }, source),
+    referenceOf: ({ version, talos, schematic }) =>
+      installImage(
+        {
+          Host: source.factoryHost,
+          Platform: status?.spec.platformMetadata?.platform ?? "",
+          SecureBoot: signed || status?.spec.securityState?.secureBoot === true,
+          Schematic: schematic,
+          Version: version,
+        },
+        parseContract(talos),
+        source.template,
+      ),
+  };
+}
+
+/** The machine's node. Absent if it needs no uncordon. */
+async function findNode(
+  clusterId: string,
+  { current, identity }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<NodeReference | undefined> {
+  const name = identity?.spec.nodename ?? "";
+  if (name === "" || !current?.spec.cordoned) return undefined;
+  const cluster = await findKubernetesTarget(clusterId, reader);
+  return cluster && { cluster, name };
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The input and decision types of a machine's Talos upgrade. @module */
+
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Reason } from "../../../base/reason.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type {
+  MachineUpgradeSpec,
+  MachineUpgradeSpecSchema,
+} from "../../../proto/gen/batuta/upgrade_pb.ts";
+import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import type { Message, MessageInitShape } from "@bufbuild/protobuf";
+import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import type { Verdict } from "../../safety/health/stabilization.ts";
+import type { Risk } from "../../safety/risk/risk.ts";
+import type { SlotState } from "../../safety/rollout/slot_state.ts";
+import type { LiveStatus } from "../../shared/live_status.ts";
+import type { Image, ReportedImage } from "../../config/image/system_image.ts";
+import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+
+/** The inputs of an upgrade, in addition to the ClusterMachine. */
+export interface UpgradeFacts {
+  readonly current: Resource<typeof MachineUpgrade> | undefined;
+  /** The desired image; it has the previous schematic until the new one is decided. */
+  readonly wanted: Image;
+  readonly isDecided: boolean;
+  /** Why the desired image does not fit the machine. Expensive, so it is computed on demand. */
+  readonly whyUnfit: () => string | undefined;
+  /** The risks of the desired image. Expensive, so they are computed on demand. */
+  readonly findRisks: () => { readonly image: readonly Risk[]; readonly hold: Reason | undefined };
+  /** Why the requested schematic is unavailable. */
+  readonly schematicError: string | undefined;
+  /** The installer image in the machine's configuration. */
+  readonly first: Image | undefined;
+  /** A config patch sets `machine.install.image`. */
+  readonly hasOwnImage: () => boolean;
+  /** The machine has received a configuration. */
+  readonly isConfigured: boolean;
+  /** The machine is in maintenance mode, and its Talos cannot read the cluster's configurations. */
+  readonly isTooOld: boolean;
+  readonly hasNodeToken: boolean;
+  /** A configuration change or a user has requested a reboot, or the machine has announced one. */
+  readonly isRebooting?: boolean;
+  readonly boot: string;
+  readonly live: LiveStatus | undefined;
+  /** Absent until the server has a Talos session in the machine's current boot. */
+  readonly seen: ReportedImage | undefined;
+  /** The health gate's verdict; present only while a new system has to pass it. */
+  readonly health: Verdict | undefined;
+  /** Set while the probes run before the reboot. */
+  readonly baselineWait?: Reason | undefined;
+  readonly slotState: SlotState;
+  /** Set in the steps that install Talos or reboot the machine. */
+  readonly check?: FinalCheck | undefined;
+  /** The cluster's upgrade order allows this machine to start. */
+  readonly isAdmitted: boolean;
+  /** The machine's turn comes next, so it may pull its image. */
+  readonly isUpNext?: boolean;
+  /** Changes when a user requests a retry. Empty if no retry was requested. */
+  readonly attempt: string;
+  readonly disruption: MachineDisruptionSpec | undefined;
+  /** The upgrade has failed on some machine of the cluster. */
+  readonly hasFailedElsewhere?: boolean;
+  readonly drainTimeoutMs: number;
+  /** A patch sets `cluster.etcd.image`, so the etcd version does not follow Talos. */
+  readonly hasPinnedEtcd: () => boolean;
+  readonly nowMs: number;
+}
+
+/** Changed fields of a MachineUpgrade. */
+export type Changes = Exclude<MessageInitShape<typeof MachineUpgradeSpecSchema>, Message>;
+
+/** A call to Talos or Kubernetes, whose result updates the MachineUpgrade. */
+export type UpgradeCall =
+  | "pull"
+  | "pullAhead"
+  | "downgradeEtcd"
+  | "install"
+  | "reboot"
+  | "cleanUp"
+  | "readLog"
+  | "readLogBefore";
+
+/** A call, and the MachineUpgrade spec on which it is based. */
+export interface UpgradeAction {
+  readonly call: UpgradeCall;
+  readonly record: MachineUpgradeSpec;
+}
+
+/** The decision of one reconcile. */
+export interface UpgradeDecision {
+  readonly changes: Changes;
+  readonly call?: UpgradeCall;
+  /** Why the step makes no call now. */
+  readonly waiting?: Reason;
+  readonly wantsSlot?: boolean;
+  /** Other machines continue although this one keeps its slot. */
+  readonly isSkipped?: boolean;
+  readonly retryAfterMs?: number;
+}
+
+/** Requeue interval while a timeout may expire. */
+export const REQUEUE_MS = 10_000;
+
+/** The delay before a failed call is retried, in ms. */
+const CALL_RETRY_MS = 2_000;
+
+/** How long the machine has been in its step or, without a step, in its phase. */
+export function elapsedMs({ since }: MachineUpgradeSpec, { nowMs }: UpgradeFacts): number {
+  return since === undefined ? 0 : nowMs - timestampMs(since);
+}
+
+/** Makes a call, which either ends the step or reports a blocker. */
+export function calling(
+  call: UpgradeCall,
+  { obstacle }: MachineUpgradeSpec,
+  changes: Changes = {},
+): UpgradeDecision {
+  return { changes, call, retryAfterMs: obstacle === "" ? 0 : CALL_RETRY_MS };
+}
+
+/** The image of this round: the target, or after a fallback first the image that works. */
+export function imageToInstall(
+  record: MachineUpgradeSpec,
+  { wanted }: Pick<UpgradeFacts, "wanted">,
+): Image {
+  return (record.needsReinstall ? record.installed : record.target) ?? wanted;
+}
+
+/** Whether the machine is reachable, and is booting or running. */
+export function isUp({ live }: UpgradeFacts): boolean {
+  return live?.stage === Stage.MACHINE_STAGE_RUNNING || live?.stage === Stage.MACHINE_STAGE_BOOTING;
+}
+
+/** The key that allows a machine to start one upgrade to one version. */
+export function admissionKeyOf({ metadata, spec }: Resource<typeof MachineUpgrade>): string {
+  return `${metadata.id}/${spec.rounds}/${spec.target?.version}`;
+}
+
+/** The ID of the machine that a key belongs to. */
+export function machineOfKey(key: string): string {
+  return key.split("/").slice(0, -2).join("/");
+}

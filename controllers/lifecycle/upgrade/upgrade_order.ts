@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Selects the machines of a cluster that are upgraded next: control planes one at a time with the
+ * etcd leader last, then workers by the strategy of their machine sets. A failure stops the
+ * upgrade.
+ *
+ * This file decides only the order. Rollout slots and the disruption budget limit how many
+ * machines are down at once.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../base/reason.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import {
+  MachineUpgradeSpec_Standing as UpgradeState,
+  MachineUpgradeSpec_Step as Step,
+} from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { type DisruptionBudget, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { TWO_CONTROL_PLANES } from "../../../resources/cluster/version_change.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { isPending, type MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { listed } from "../../shared/listed.ts";
+import { upgradeLimitOf } from "../../safety/rollout/parallelism.ts";
+type Upgrade = Resource<typeof MachineUpgrade>;
+
+/** The inputs of the upgrade order. */
+export interface OrderFacts {
+  readonly version: string;
+  readonly machines: readonly Upgrade[];
+  readonly sets: readonly Resource<typeof MachineSet>[];
+  /** The cluster is rolling back to its previous version, which only a failure can block. */
+  readonly isReverting: boolean;
+  /** The machine that is the etcd leader, if known. */
+  readonly leader?: string | undefined;
+  readonly budget?: DisruptionBudget;
+  /** The machines that are down and use up the budget. */
+  readonly unavailable?: readonly string[];
+}
+
+/** The machines that may start, or why none may. Both are empty while machines are upgrading. */
+export interface Order {
+  readonly next: readonly Upgrade[];
+  readonly reason?: Reason;
+}
+
+/** Whether a machine is a control plane. */
+export function hasEtcd({ metadata }: Upgrade): boolean {
+  return LABEL_CONTROL_PLANE_ROLE in metadata.labels;
+}
+
+function inPhase(machines: readonly Upgrade[], wanted: UpgradeState): Upgrade[] {
+  return machines.filter(({ spec }) => spec.standing === wanted);
+}
+
+/** The machines whose upgrade to a version needs an operator. */
+export function listFailed(machines: readonly Upgrade[], version: string): Upgrade[] {
+  return machines.filter(({ spec }) =>
+    isPending(spec) && spec.target?.version === version && (spec.failure || spec.error) !== ""
+  );
+}
+
+function held(reason: Reason): Order {
+  return { next: [], reason };
+}
+
+/** Selects the machines that are upgraded next. */
+export function orderUpgrades(facts: OrderFacts): Order {
+  const { version, machines, isReverting } = facts;
+  const pending = machines.filter(({ spec }) => isPending(spec, version));
+  const unchecked = pending.filter(({ spec }) =>
+    spec.standing === UpgradeState.CHECKING ||
+    spec.step === Step.NONE && spec.target?.version !== version
+  );
+  if (unchecked.length > 0) {
+    return held(
+      UpgradeReason.WaitingForUpgradeOrder("the images of the machines are being checked"),
+    );
+  }
+  const stopped = listFailed(machines, version).filter(({ spec }) =>
+    !isReverting || spec.standing !== UpgradeState.UNFIT
+  );
+  // A machine that is DUE and has an error failed to pull its image, and keeps retrying.
+  const pulling = inPhase(stopped, UpgradeState.DUE);
+  if (pulling.length < stopped.length) {
+    return held(UpgradeReason.TalosUpgradeFailed(`the upgrade has stopped at ${listed(stopped)}`));
+  }
+  const controlPlanes = pending.filter(hasEtcd);
+  const isMoving = controlPlanes.some(({ spec }) =>
+    spec.standing === UpgradeState.DUE || spec.standing === UpgradeState.UPGRADING
+  );
+  const order = (isReverting ? isMoving : controlPlanes.length > 0)
+    ? nextControlPlane(controlPlanes, facts)
+    : nextWorkers(pending.filter((machine) => !hasEtcd(machine)), facts);
+  // The control planes would wait forever for a worker that needs this version to recover.
+  const blocking = dueOf(pending).filter((machine) =>
+    machine.spec.ill && !hasEtcd(machine) && facts.unavailable?.includes(machine.metadata.id)
+  );
+  const next = [...new Set([...order.next, ...blocking])];
+  return { ...order, next: next.filter((each) => pulling.length === 0 || pulling.includes(each)) };
+}
+
+/** The machines that will probably start after those that are being upgraded now. */
+export function listUpNext(
+  { version, machines, sets }: Omit<OrderFacts, "isReverting">,
+): Upgrade[] {
+  const pending = machines.filter(({ spec }) => isPending(spec, version));
+  if (inPhase(pending, UpgradeState.UPGRADING).length === 0) return [];
+  const due = dueOf(pending);
+  // Any of them may be next, because the etcd leader goes last.
+  if (due.some(hasEtcd)) return due.filter(hasEtcd);
+  const bySet = Map.groupBy(due, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
+  return sets.flatMap((set) => bySet.get(set.metadata.id)?.slice(0, upgradeLimitOf(set)) ?? []);
+}
+
+/** Unhealthy machines go first: they cost no capacity, and the upgrade may fix them. */
+function dueOf(machines: readonly Upgrade[]): Upgrade[] {
+  return inPhase(machines, UpgradeState.DUE).sort((a, b) =>
+    Number(b.spec.ill) - Number(a.spec.ill)
+  );
+}
+
+function nextControlPlane(
+  pending: readonly Upgrade[],
+  { machines, isReverting, leader }: OrderFacts,
+): Order {
+  if (inPhase(pending, UpgradeState.UPGRADING).length > 0) return { next: [] };
+  const due = dueOf(pending);
+  const away = inPhase(pending, UpgradeState.AWAY);
+  const next = due.find(({ metadata, spec }) => spec.ill || metadata.id !== leader) ??
+    (away.length === 0 || isReverting ? due[0] : undefined);
+  if (next === undefined) {
+    const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
+    const lost = away.filter(({ spec }) => spec.reasonCode !== TalosUpgradeInProgress.code);
+    return held(
+      lost.length === 0
+        ? TalosUpgradeInProgress(
+          `control planes are upgraded first: waiting for ${listed(away)} to reboot`,
+        )
+        : UpgradeWaitsForMachine(
+          `control planes are upgraded first: bring ${
+            listed(lost)
+          } back online, or remove it from the cluster`,
+        ),
+    );
+  }
+  const isPair = machines.filter(hasEtcd).length === 2;
+  return isPair && !isReverting && !next.spec.ill
+    ? held(UpgradeReason.UpgradeNotPossible(TWO_CONTROL_PLANES))
+    : { next: [next] };
+}
+
+/** A healthy worker starts only if the budget has room, so that a failure stops those after it. */
+function nextWorkers(pending: readonly Upgrade[], { sets, budget }: OrderFacts): Order {
+  const bySet = Map.groupBy(pending, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
+  const started = inPhase(pending, UpgradeState.UPGRADING).length;
+  const next: Upgrade[] = [];
+  for (const set of sets) {
+    const own = bySet.get(set.metadata.id) ?? [];
+    const room = upgradeLimitOf(set) - inPhase(own, UpgradeState.UPGRADING).length;
+    const limit = budget === undefined ? Infinity : limitOfSet(budget, set, Purpose.UPGRADE);
+    for (const machine of dueOf(own).slice(0, Math.max(room, 0))) {
+      // A machine that cannot pull its image keeps its place, and nothing else starts meanwhile.
+      const isExempt = machine.spec.ill || machine.spec.error !== "";
+      if (isExempt || started + next.length < limit) next.push(machine);
+    }
+  }
+  return { next };
+}

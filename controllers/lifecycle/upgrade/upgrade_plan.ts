@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides whether a machine needs a Talos upgrade, and when the upgrade starts.
+ *
+ * The image is pulled before a rollout slot is requested, so an unreachable registry blocks no
+ * slot. The machines that are next pull it ahead of their turn. A failed upgrade is not retried automatically, because another installation would overwrite
+ * the boot entry that works.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Reason } from "../../../base/reason.ts";
+import type { Write } from "../../../cosi/plan.ts";
+import { EngineReason } from "../../../cosi/reasons.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Standing as UpgradeState,
+  MachineUpgradeSpec_Step as Step,
+  MachineUpgradeSpecSchema,
+} from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { isTalosReady } from "../../safety/health/return_plan.ts";
+import { storedRisk } from "../../safety/risk/pending_upgrades.ts";
+import { READ_AGAIN_MS } from "../../safety/risk/schematic_texts.ts";
+import {
+  findChangeBlocker,
+  mayRequestSlot,
+  type SlotFields,
+} from "../../safety/rollout/slot_state.ts";
+import { rememberImage } from "../../config/image/earlier_images.ts";
+import { whyNewerThanDesired } from "./newer_than_desired.ts";
+import { identify, isSameImage, mayBeRunning } from "../../config/image/system_image.ts";
+import {
+  type Changes,
+  elapsedMs,
+  isUp,
+  REQUEUE_MS,
+  type UpgradeAction,
+  type UpgradeDecision,
+  type UpgradeFacts,
+} from "./upgrade_facts.ts";
+import { upgradeReason } from "./upgrade_reason.ts";
+import { advance } from "./upgrade_states.ts";
+import {
+  afterFallback,
+  describeFallback,
+  describeUnhealthy,
+  needsCleanUp,
+  planInProgress,
+} from "./upgrade_steps.ts";
+import { BROKEN_MS, LOST_MS } from "../../safety/disruption/timers.ts";
+/** Plans the next step of a machine's upgrade. */
+export function planMachineUpgrade(
+  { metadata: { labels } }: Resource<typeof ClusterMachine>,
+  facts: UpgradeFacts,
+): Write<typeof MachineUpgrade, UpgradeAction> {
+  const before = facts.current?.spec ?? firstRecord(facts);
+  const move = facts.slotState.isLeaving
+    ? enterPhase(UpgradeState.LOCKED, facts.slotState.machineLock)
+    : before.step === Step.NONE
+    ? whileIdle(before, facts)
+    : planInProgress(before, facts);
+  const record = changed(before, move.changes);
+  if (
+    before.step === Step.NONE && (record.standing !== before.standing || record.ill !== before.ill)
+  ) {
+    record.since = timestampFromMs(facts.nowMs);
+  }
+  const waiting = move.waiting ?? upgradeReason(record);
+  const { $typeName: _, $unknown: __, ...spec } = record;
+  return {
+    kind: "write",
+    labels,
+    spec: { ...spec, ...slotFields(record, move, facts), earlierImages: rememberImage(record) },
+    ...(waiting === undefined ? {} : { waiting }),
+    ...(move.call === undefined ? {} : { action: { call: move.call, record } }),
+    ...(move.retryAfterMs === undefined ? {} : { retryAfterMs: move.retryAfterMs }),
+  };
+}
+
+function changed(record: MachineUpgradeSpec, changes: Changes): MachineUpgradeSpec {
+  const { $typeName: _, $unknown: __, ...fields } = record;
+  return create(MachineUpgradeSpecSchema, { ...fields, ...changes });
+}
+
+/**
+ * A machine that was installed by an earlier release is not upgraded until a user changes its
+ * image.
+ */
+function firstRecord({ isConfigured, first, wanted }: UpgradeFacts): MachineUpgradeSpec {
+  return create(
+    MachineUpgradeSpecSchema,
+    isConfigured ? { adopted: true, installed: first ?? wanted } : {},
+  );
+}
+
+function slotFields(
+  { step, ill, returnedSlot }: MachineUpgradeSpec,
+  { wantsSlot, isSkipped }: UpgradeDecision,
+  { slotState: { slot } }: UpgradeFacts,
+): SlotFields {
+  return {
+    returnedSlot: step === Step.NONE && slot !== undefined ? slot.number : returnedSlot,
+    slotRequest: !wantsSlot ? SlotRequest.NONE : ill ? SlotRequest.UNHEALTHY : SlotRequest.HEALTHY,
+    gate: step === Step.NONE ? GateState.NONE : isSkipped ? GateState.SKIPPED : GateState.PENDING,
+  };
+}
+
+function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+  const observed = observeImage(before, facts);
+  // A machine that boots another image by itself has that image as its default.
+  const hasChanged = !isSameImage(before.installed, changed(before, observed).installed);
+  const learnt = { ...hasChanged && { needsReinstall: false }, ...observed };
+  const record = changed(before, learnt);
+  const move = record.installed === undefined
+    ? planMaintenanceUpgrade(record, facts)
+    : planIdleMachine(record, facts);
+  const changes = {
+    ...learnt,
+    error: "",
+    obstacle: "",
+    reasonCode: "",
+    ill: false,
+    ...move.changes,
+  };
+  if (!needsCleanUp(record, facts) || move.call !== undefined || changes.step !== undefined) {
+    return { ...move, changes };
+  }
+  return { ...move, changes, call: "cleanUp", retryAfterMs: move.retryAfterMs ?? REQUEUE_MS };
+}
+
+/** Updates the record from the machine's reported image and the desired image. */
+function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes {
+  const { wanted, seen, live, attempt } = facts;
+  // A template sync removes the annotation, which is not a retry request.
+  const isRetried = record.target !== undefined && attempt !== "" && attempt !== record.attempt;
+  const isFresh = isRetried || !isSameImage(record.target, wanted);
+  // Requesting another image in between must not make a failed upgrade count as finished.
+  const isStillUnhealthy = !isRetried && isSameImage(record.installed, wanted) &&
+    isSameImage(record.unhealthyImage, wanted);
+  const aim = isFresh
+    ? {
+      target: wanted,
+      attempt: attempt || record.attempt,
+      failure: isStillUnhealthy ? describeUnhealthy(wanted) : "",
+      obstacle: "",
+      boot: "",
+      hasPulledAhead: false,
+      retryAt: undefined,
+      log: [],
+      ...isSameImage(record.target, wanted) ? {} : { imageRisks: [] },
+    }
+    : {};
+  if (seen === undefined || live?.stage !== Stage.MACHINE_STAGE_RUNNING || !facts.isConfigured) {
+    return aim;
+  }
+  const installed = identify(seen, record.installed ?? facts.first, wanted);
+  if (isSameImage(installed, wanted)) {
+    const recovered = { failure: "", log: [], unhealthyImage: undefined };
+    return { ...aim, installed, ...(facts.health?.isPassed ? recovered : {}) };
+  }
+  if (record.installed === undefined && facts.hasOwnImage()) {
+    return { ...aim, installed: facts.first ?? wanted, adopted: true };
+  }
+  if (isRetried) return { ...aim, installed, adopted: false };
+  // After a restore, the record may be older than the image, although no upgrade has failed.
+  const isRestored = facts.slotState.restoreHold !== undefined && record.installed !== undefined;
+  if (record.adopted || isRestored) return aim;
+  if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
+  const failure = whyNewerThanDesired(installed, wanted);
+  return failure === undefined
+    ? { ...aim, installed, failure: describeFallback(installed, wanted), ...afterFallback(seen) }
+    : { ...aim, installed, failure };
+}
+
+/** A machine in maintenance mode serves no workload, so it needs no rollout slot. */
+function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+  const { failure } = record;
+  const isInMaintenance = facts.isTooOld || facts.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
+  if (!isInMaintenance || !facts.isDecided || failure !== "") {
+    return enterPhase(UpgradeState.NEW, undefined);
+  }
+  const { image, hold } = facts.findRisks();
+  const risks = { imageRisks: image.map(storedRisk) };
+  const recheck = hold === undefined ? {} : { retryAfterMs: READ_AGAIN_MS };
+  // The controllers that install Talos run the same check, and report its hold.
+  if (!facts.isTooOld) return { ...enterPhase(UpgradeState.NEW, undefined, risks), ...recheck };
+  const unfit = facts.whyUnfit();
+  const blocker = facts.slotState.clusterLock ??
+    (unfit ? UpgradeReason.UpgradeNotPossible(unfit) : hold) ??
+    (facts.hasNodeToken
+      ? undefined
+      : ClusterReason.WaitingForDependency("the node token to be written to the machine"));
+  return blocker === undefined
+    ? advance(record, "maintenanceUpgradeDue", facts, { ...risks, boot: facts.boot })
+    : { ...enterPhase(UpgradeState.NEW, blocker, risks), ...recheck };
+}
+
+const KEEPS_ADOPTED_IMAGE =
+  "the machine runs a different image than its cluster specifies, and keeps it until " +
+  'the next upgrade or "batuta ctl cluster upgrade --retry"';
+
+function statusOf(reason: Reason | undefined): Changes {
+  const { code = "", message = "" } = reason ?? {};
+  return { status: message, reasonCode: code };
+}
+
+function enterPhase(
+  standing: UpgradeState,
+  status: Reason | undefined,
+  changes: Changes = {},
+): UpgradeDecision {
+  return { changes: { standing, ...statusOf(status), ...changes } };
+}
+
+function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+  const { wanted, slotState, schematicError } = facts;
+  if (
+    isSameImage(record.installed, wanted) && record.failure === "" &&
+    schematicError === undefined && !record.needsReinstall
+  ) {
+    const isOther = record.adopted && facts.seen !== undefined && !mayBeRunning(facts.seen, wanted);
+    return enterPhase(
+      UpgradeState.CURRENT,
+      isOther ? EngineReason.NotApplicable(KEEPS_ADOPTED_IMAGE) : undefined,
+      { imageRisks: [] },
+    );
+  }
+  if (slotState.machineLock !== undefined) {
+    return enterPhase(UpgradeState.LOCKED, slotState.machineLock);
+  }
+  if (record.failure !== "") {
+    // A machine that runs the target may still become healthy.
+    const requeue = facts.health === undefined ? {} : { retryAfterMs: REQUEUE_MS };
+    return { ...enterPhase(UpgradeState.FAILED, undefined), ...requeue };
+  }
+  if (!isUp(facts)) return planAbsence(record, facts);
+  if (schematicError !== undefined) {
+    return enterPhase(UpgradeState.UNFIT, undefined, { error: schematicError });
+  }
+  if (!facts.isDecided || facts.seen === undefined) {
+    return enterPhase(
+      UpgradeState.CHECKING,
+      UpgradeReason.TalosUpgradeInProgress("checking the installer image"),
+    );
+  }
+  // The costly checks run again only on admission.
+  const isChecked = record.standing === UpgradeState.DUE && !facts.isAdmitted &&
+    isSameImage(facts.current?.spec.target, wanted);
+  const error = isChecked ? undefined : facts.whyUnfit();
+  if (error !== undefined) return enterPhase(UpgradeState.UNFIT, undefined, { error });
+  const { image, hold } = isChecked ? {} : facts.findRisks();
+  const risks = image === undefined ? {} : { imageRisks: image.map(storedRisk) };
+  if (hold !== undefined) {
+    const held = enterPhase(UpgradeState.UNFIT, hold, { ...risks, error: hold.message });
+    return { ...held, retryAfterMs: READ_AGAIN_MS };
+  }
+  const isUnready = !isTalosReady(facts.live);
+  const move = planDueUpgrade(record, isUnready, facts);
+  const changes = { standing: UpgradeState.DUE, ill: isUnready, ...risks, ...move.changes };
+  return { ...move, changes };
+}
+
+/** A reboot is progress until it takes too long. Its signs end before the machine is back. */
+function planAbsence(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+  const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
+  const wasAway = record.standing === UpgradeState.AWAY;
+  const leftMs = LOST_MS - (wasAway ? elapsedMs(record, facts) : 0);
+  const isRebooting = facts.isRebooting ||
+    wasAway && record.reasonCode === TalosUpgradeInProgress.code;
+  if (isRebooting && leftMs > 0) {
+    const reason = TalosUpgradeInProgress("the machine is rebooting; it is upgraded afterwards");
+    return { ...enterPhase(UpgradeState.AWAY, reason), retryAfterMs: leftMs };
+  }
+  return enterPhase(
+    UpgradeState.AWAY,
+    UpgradeWaitsForMachine(
+      "the machine is unreachable; it will be upgraded when it is back online",
+    ),
+  );
+}
+
+function planDueUpgrade(
+  record: MachineUpgradeSpec,
+  isUnready: boolean,
+  facts: UpgradeFacts,
+): UpgradeDecision {
+  const { slotState, boot, nowMs } = facts;
+  if (!facts.isAdmitted || !isSameImage(facts.current?.spec.target, facts.wanted)) {
+    const reason = UpgradeReason.WaitingForUpgradeOrder(
+      "waiting for earlier machines of the cluster",
+    );
+    const changes = statusOf(reason);
+    if (facts.isAdmitted) return { changes, retryAfterMs: 0 };
+    return facts.isUpNext && !record.hasPulledAhead && mayRequestSlot(slotState) &&
+        isSameImage(facts.current?.spec.target, facts.wanted)
+      ? { changes: { ...changes, hasPulledAhead: true }, call: "pullAhead" }
+      : { changes };
+  }
+  // A machine that has just booted is not unhealthy, and is drained once it is ready.
+  if (isUnready && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {
+    return {
+      changes: { status: "waiting up to a minute for the machine to become ready" },
+      retryAfterMs: REQUEUE_MS,
+    };
+  }
+  const yieldedMs = record.obstacle === "" ? instantMs(record.retryAt) - nowMs : 0;
+  if (yieldedMs > 0) {
+    const reason = UpgradeReason.WaitingForUpgradeOrder(
+      "other changes of its machine set go first",
+    );
+    return { changes: statusOf(reason), retryAfterMs: yieldedMs };
+  }
+  if (record.boot !== boot) {
+    const { obstacle, retryAt } = record;
+    const error = record.obstacle && `${PULL_FAILED}: ${record.obstacle}`;
+    const pulling = UpgradeReason.TalosUpgradeInProgress("the image is being pulled");
+    const changes = { ...statusOf(pulling), obstacle, error };
+    // A pull can take minutes, so its status is stored first.
+    const isShown = record.standing === UpgradeState.DUE && record.reasonCode === pulling.code;
+    const leftMs = obstacle === "" || retryAt === undefined ? 0 : timestampMs(retryAt) - nowMs;
+    return leftMs > 0 || !isShown
+      ? { changes, retryAfterMs: Math.max(leftMs, 0) }
+      : { changes, call: "pull", retryAfterMs: 0 };
+  }
+  const status = findChangeBlocker(slotState);
+  if (status !== undefined) {
+    return { changes: statusOf(status), wantsSlot: mayRequestSlot(slotState) };
+  }
+  return advance(record, "slotGranted", facts, { standing: UpgradeState.UPGRADING });
+}
+
+const PULL_FAILED = "the image cannot be pulled (retrying)";

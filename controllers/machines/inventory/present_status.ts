@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A controller input: the MachineStatus with the latest cached version, schematic and disks.
+ *
+ * The stored MachineStatus can lag by seconds. Combined with a current session it would mix two
+ * boots, and an installed machine could seem to need an installation.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { derived, type Found, group, one, quiet } from "../../../cosi/inputs.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
+
+const { disks, systemDisks, extensions, versions } = COPY_INPUTS;
+
+/** The status of the machine with the primary's ID. */
+export const PRESENT_STATUS = derived({
+  status: one(MachineStatus),
+  copies: quiet(group({ disks, systemDisks, extensions, versions })),
+}, ({ status, copies }): Found<typeof MachineStatus> => {
+  const talosVersion = copies.versions[0]?.spec.version;
+  if (status === undefined || talosVersion === undefined) return status;
+  const { hardware, schematic } = create(MachineStatus.schema, {
+    hardware: { blockdevices: blockDevicesOf(copies) },
+    ...schematicOf(copies),
+  });
+  const spec = { ...status.spec, talosVersion };
+  if (hardware) {
+    spec.hardware = { ...spec.hardware ?? hardware, blockdevices: hardware.blockdevices };
+  }
+  if (schematic) {
+    spec.schematic = { ...schematic, initialSchematic: spec.schematic?.initialSchematic ?? "" };
+  }
+  return { metadata: status.metadata, spec };
+});

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The risk of undoing a change that another tool has made to a machine's configuration. @module */
+
+import { listedNames } from "../../../base/words.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { ConfigDrift, ConfigOrigin } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { differences } from "../../../talos/config/adoption/compare.ts";
+import { loadConfig } from "../../../talos/config/config_load.ts";
+import type { Risk } from "../risk/risk.ts";
+
+/** @param isKnown A user asks for a change while the drift is reported. Others wait on every server. */
+export function driftRisk({ sha256, settings }: ConfigDrift, isKnown = false): Risk {
+  return {
+    reason: RiskReason.ConfigDrift(
+      `the configuration was changed outside this server (drift in ${listedNames(settings, 6)}): ` +
+        "the server's configuration would undo that",
+    ),
+    advice: "add the change to a config patch to keep it",
+    isCertain: false,
+    isStrict: !isKnown,
+    // The hash covers the cluster's keys, so it does not help to guess a value.
+    change: sha256,
+  };
+}
+
+/** The risk, unless the wanted configuration, which is redacted, keeps every changed setting. */
+export function findDriftRisks(
+  status: Resource<typeof ClusterMachineConfigStatus> | undefined,
+  wanted: string,
+  origin?: ConfigOrigin,
+): Risk[] {
+  if (status?.spec.drift === undefined) return [];
+  const { drift, redactedCurrentMachineConfig: running } = status.spec;
+  const isUndone = drift.isPartial || wanted === "" ||
+    differences(loadConfig(wanted), loadConfig(running))
+      .some((path) => drift.settings.some((setting) => overlaps(path, setting)));
+  return isUndone ? [driftRisk(drift, origin?.knownDriftSha256 === drift.sha256)] : [];
+}
+
+function overlaps(one: string, other: string): boolean {
+  return `${one}.`.startsWith(`${other}.`) || `${other}.`.startsWith(`${one}.`);
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds ingress rules that close a port between the machines of a cluster, or to the server. Try
+ * mode does not see them, because Talos admits established connections.
+ *
+ * @module
+ */
+
+import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
+import { subnetContains } from "../../../lang/ip.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
+import type { Risk } from "../risk/risk.ts";
+import { type Documents, valueOf } from "./fields.ts";
+
+const APID_PORT = 50000;
+/** The usual UDP ports of VXLAN, Geneve and WireGuard overlays. */
+const OVERLAY_PORTS = [8472, 4789, 6081, 51820, 51871];
+
+interface Rule {
+  readonly protocol: string;
+  readonly ports: readonly (readonly number[])[];
+  readonly subnets: readonly string[];
+  readonly exceptions: readonly string[];
+}
+
+/** The ingress firewall of a machine, and the settings that decide which ports it needs. */
+export interface Firewall {
+  readonly blocksByDefault: boolean;
+  readonly rules: readonly Rule[];
+  readonly hasKubeSpan: boolean;
+  /** Talos trusts the interface `siderolink`, but not `siderolinktun`, which this tunnel uses. */
+  readonly hasGrpcTunnel: boolean;
+  readonly apiServerPort: number;
+}
+
+/** Another machine of the cluster. */
+export interface Peer {
+  readonly isControlPlane: boolean;
+  readonly addresses: readonly string[];
+}
+
+/** A machine's place in its cluster. */
+export interface Topology {
+  readonly isControlPlane: boolean;
+  readonly peers: readonly Peer[];
+  /** Absent or 0 if the port of the CNI is not known. */
+  readonly flannelPort: number | undefined;
+  readonly hasOwnCni: boolean;
+}
+
+interface Need {
+  readonly service: string;
+  readonly protocol: "tcp" | "udp";
+  /** Any one of them is enough. */
+  readonly ports: readonly number[];
+  readonly from: readonly Peer[];
+}
+
+/** Reads the firewall of a configuration. */
+export function firewallOf(documents: Documents): Firewall {
+  const rules = documents.filter(({ kind }) => kind === "NetworkRuleConfig").map(({ value }) => {
+    const ingress = (field: string) =>
+      pickList(value, "ingress").map((entry) => pickText(entry, field)).filter(Boolean);
+    return {
+      protocol: pickText(value, "portSelector.protocol"),
+      ports: pickList(value, "portSelector.ports").map((range) =>
+        `${range}`.split("-").map(Number)
+      ),
+      subnets: ingress("subnet"),
+      exceptions: ingress("except"),
+    };
+  });
+  return {
+    blocksByDefault: valueOf(documents, "NetworkDefaultActionConfig", "ingress") === "block",
+    rules,
+    hasKubeSpan: valueOf(documents, "KubeSpanConfig", "enabled") === true,
+    hasGrpcTunnel: /[?&]grpc_tunnel=(?:true|y)(?:&|$)/.test(
+      String(valueOf(documents, "SideroLinkConfig", "apiUrl")),
+    ),
+    apiServerPort: Number(
+      valueOf(documents, "KubeAPIServerConfig", "apiPort") ?? 0,
+    ) || 6443,
+  };
+}
+
+/** Whether a firewall can block anything. */
+export function isFiltering({ blocksByDefault, rules }: Firewall): boolean {
+  return blocksByDefault || rules.length > 0;
+}
+
+function needsOf(firewall: Firewall, topology: Topology): Need[] {
+  const { isControlPlane, peers, flannelPort, hasOwnCni } = topology;
+  const udp = (service: string, ...ports: number[]): Need => ({
+    service,
+    protocol: "udp",
+    ports,
+    from: peers,
+  });
+  // Talos trusts the KubeSpan interface, which carries all other traffic between the machines.
+  if (firewall.hasKubeSpan) return [udp("KubeSpan", 51820)];
+  const tcp = (service: string, port: number, from: readonly Peer[]): Need => ({
+    service,
+    protocol: "tcp",
+    ports: [port],
+    from,
+  });
+  const controlPlanes = peers.filter((peer) => peer.isControlPlane);
+  return [
+    ...isControlPlane
+      ? [
+        tcp("etcd", 2379, controlPlanes),
+        tcp("etcd", 2380, controlPlanes),
+        tcp("kube-apiserver", firewall.apiServerPort, peers),
+        tcp("trustd", 50001, peers.filter((peer) => !peer.isControlPlane)),
+      ]
+      : [],
+    tcp("kubelet", 10250, controlPlanes),
+    tcp("apid", APID_PORT, controlPlanes),
+    ...flannelPort ? [udp("Flannel", flannelPort)] : [],
+    ...hasOwnCni ? [udp("or another overlay port of your CNI", ...OVERLAY_PORTS)] : [],
+  ];
+}
+
+/** If the default is to accept, each rule for a port drops every source that it does not list. */
+function admits(
+  { blocksByDefault, rules }: Firewall,
+  need: { readonly protocol: string; readonly port: number },
+  address: string,
+): boolean {
+  const relevant = rules.filter(({ protocol, ports }) =>
+    protocol === need.protocol &&
+    ports.some(([low = 0, high = low]) => low <= need.port && need.port <= high)
+  );
+  const lists = ({ subnets, exceptions }: Rule): boolean =>
+    subnets.some((subnet) => subnetContains(subnet, address)) &&
+    !exceptions.some((subnet) => subnetContains(subnet, address));
+  return blocksByDefault ? relevant.some(lists) : relevant.every(lists);
+}
+
+/** Which address a peer calls from is not known, so one admitted address is enough. */
+function blockedOf(firewall: Firewall, topology: Topology): { port: string; peer: Peer }[] {
+  return needsOf(firewall, topology).flatMap((need) =>
+    need.from.filter(({ addresses }) =>
+      addresses.length > 0 &&
+      !addresses.some((address) =>
+        need.ports.some((port) => admits(firewall, { ...need, port }, address))
+      )
+    ).map((peer) => ({ port: `${need.ports[0]}/${need.protocol} (${need.service})`, peer }))
+  );
+}
+
+function closedToServer(firewall: Firewall | undefined, isControlPlane: boolean): number[] {
+  if (!firewall?.hasGrpcTunnel) return [];
+  return [APID_PORT, ...isControlPlane ? [firewall.apiServerPort] : []]
+    .filter((port) => !admits(firewall, { protocol: "tcp", port }, SERVER_TUNNEL_ADDRESS));
+}
+
+/** Reports the ports that the server would lose. Without the Talos API, it cannot send a revert. */
+export function findServerLockouts(
+  wanted: Firewall,
+  applied: Firewall | undefined,
+  isControlPlane: boolean,
+): Risk[] {
+  const known = closedToServer(applied, isControlPlane);
+  const ports = closedToServer(wanted, isControlPlane).filter((port) => !known.includes(port));
+  if (ports.length === 0) return [];
+  return [{
+    reason: RiskReason.FirewallBlocksServer(
+      `the firewall blocks ${ports.map((port) => `${port}/tcp`).join(", ")} for the server, ` +
+        "because Talos does not exempt the gRPC tunnel: the next connection would fail",
+    ),
+    advice: `allow these ports from ${SERVER_TUNNEL_ADDRESS}/128 in the NetworkRuleConfig`,
+    isCertain: true,
+    change: JSON.stringify([wanted.blocksByDefault, wanted.rules]),
+  }];
+}
+
+/** Reports the ports that the wanted firewall closes and the applied one does not. */
+export function findFirewallRisks(
+  wanted: Firewall,
+  applied: Firewall | undefined,
+  topology: Topology,
+): Risk[] {
+  const known = Map.groupBy(applied ? blockedOf(applied, topology) : [], ({ peer }) => peer);
+  const blocked = blockedOf(wanted, topology)
+    .filter(({ port, peer }) => !known.get(peer)?.some((other) => other.port === port));
+  if (blocked.length === 0) return [];
+  const ports = [...new Set(blocked.map(({ port }) => port))].join(", ");
+  return [{
+    reason: RiskReason.FirewallBlocksCluster(
+      `the firewall blocks ${ports} for other machines of the cluster, such as ` +
+        `${blocked[0]?.peer.addresses[0]}: open connections survive, but new ones fail`,
+    ),
+    advice: "allow these ports from the machines' subnet with a NetworkRuleConfig",
+    isCertain: false,
+    change: JSON.stringify([wanted.blocksByDefault, wanted.rules]),
+  }];
+}

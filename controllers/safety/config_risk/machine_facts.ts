@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the facts for the risk check of a machine's configuration from the state. @module */
+
+import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import { applyPatch, parsePatch, reversePatch } from "diff";
+import { isSameBytes } from "../../../base/bytes.ts";
+import type { Reason } from "../../../base/reason.ts";
+import {
+  type Found,
+  group,
+  type Input,
+  type Labelled,
+  lookup,
+  many,
+  mappedOf,
+  one,
+  type ReaderOf,
+  readInputs,
+  type TypesOf,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
+import {
+  LABEL_CACHED_MACHINE,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { TalosSecurityState } from "../../../resources/talos_cache/runtime.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { findLastChange } from "../../config/last_change.ts";
+import { ROLLBACK_HOLD } from "../incident/rollback_hold.ts";
+import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk/risk.ts";
+import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
+import { driftRisk, findDriftRisks } from "./drift.ts";
+import { FLANNEL } from "./fields.ts";
+import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
+import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
+import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
+import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
+import { findSharedValues } from "./unique_values.ts";
+import { riskOfValue } from "./values.ts";
+import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
+import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
+import { findVolumeRisks, isSameVolume } from "./volumes.ts";
+
+type Status = Resource<typeof ClusterMachineConfigStatus>;
+
+const SOURCES = {
+  others: lookup(
+    ClusterMachine,
+    ClusterMachineConfigStatus,
+    KubernetesUpgradeManifestStatus,
+    TalosSecurityState,
+  ),
+  node: NODE_SOURCES,
+  links: LINK_SOURCES,
+  volumes: one(MachineVolumeStatus),
+  acceptance: ACCEPTANCE,
+};
+
+type Reader = ReaderOf<typeof SOURCES>;
+
+/** Lets a `gather` call {@linkcode findConfigHold}. */
+export const CONFIG_RISK_SOURCES = unread(group({ ...SOURCES, rollback: ROLLBACK_HOLD }));
+
+/** The firewall is checked against all control planes and this many workers. */
+const MAX_WORKERS = 50;
+
+function isConfigured(status: Status | undefined): status is Status {
+  return Boolean(status?.spec.redactedCurrentMachineConfig);
+}
+
+/** The cache by text is too small for a cluster whose machines all differ. */
+const APPLIED = new WeakMap<Status["spec"], ConfigSummary>();
+
+/** The configuration that a machine has. */
+export function appliedOf({ spec }: Status): ConfigSummary {
+  const summary = APPLIED.get(spec) ?? summarizeRedacted(spec.redactedCurrentMachineConfig);
+  APPLIED.set(spec, summary);
+  return summary;
+}
+
+const HASHES = new WeakMap<Uint8Array, string>();
+
+/** Whether a machine has received a configuration. */
+export function isApplied(config: Uint8Array, status: Status | undefined): boolean {
+  const sha256 = HASHES.get(config) ?? createHash("sha256").update(config).digest("hex");
+  HASHES.set(config, sha256);
+  return sha256 === status?.spec.clusterMachineConfigSha256;
+}
+
+function configBeforeLastChange(status: Status): string | undefined {
+  const diff = status.spec.gate && findLastChange(status)?.diff;
+  if (!diff || !/^[+-]/m.test(diff) || /^\\ the rest/m.test(diff)) return undefined;
+  const [patch] = parsePatch(diff);
+  return patch && applyPatch(status.spec.redactedCurrentMachineConfig, reversePatch(patch)) ||
+    undefined;
+}
+
+async function readPeers({ metadata: { id, labels } }: Labelled, reader: Reader): Promise<Peer[]> {
+  const cluster = labels[LABEL_CLUSTER] ?? "";
+  const members = await reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: cluster } });
+  const peers: Peer[] = [];
+  let workers = 0;
+  for (const { metadata } of members) {
+    const isControlPlane = LABEL_CONTROL_PLANE_ROLE in metadata.labels;
+    if (metadata.id === id || !isControlPlane && workers++ >= MAX_WORKERS) continue;
+    const { addresses = [] } = (await reader.find(MachineStatus, metadata.id))?.spec.network ?? {};
+    peers.push({ isControlPlane, addresses: addresses.map((text) => text.replace(/\/.*/, "")) });
+  }
+  return peers;
+}
+
+/** Prefers what the machine has reported to what its configuration says. */
+function volumeFactsOf(status: Status, record: Found<typeof MachineVolumeStatus>) {
+  const { volumes } = appliedOf(status);
+  if (record === undefined) {
+    return { applied: volumes, actual: assumedVolumesOf(volumes, isAssumptionUnsafe(status)) };
+  }
+  const recorded = record.spec.volumes;
+  return {
+    applied: new Map(recorded.map(({ id, configuredKeys: keys }) => [id, {
+      keys,
+      filesystem: volumes.get(id)?.filesystem ?? "",
+    }])),
+    actual: new Map(recorded.map((volume) => [volume.id, volume])),
+  };
+}
+
+/** The risks of the configuration that a machine has already, which its next boot would reveal. */
+export function findAppliedRisks(
+  status: Status,
+  record: Found<typeof MachineVolumeStatus>,
+): Risk[] {
+  if (status.spec.redactedCurrentMachineConfig === "") return [];
+  const { unusable, firewall, isControlPlane } = appliedOf(status);
+  const { applied, actual } = volumeFactsOf(status, record);
+  return [
+    ...findVolumeRisks(applied, new Map(), actual),
+    ...unusable.map(riskOfValue),
+    ...findServerLockouts(firewall, undefined, isControlPlane),
+  ];
+}
+
+/** Runs the risk check of a configuration that a machine does not have yet. */
+export async function readConfigRisks(
+  machine: Labelled,
+  config: Uint8Array,
+  status: Status | undefined,
+  reader: Reader,
+  purpose: Pick<ConfigRiskFacts, "isRollback"> = {},
+): Promise<Risk[]> {
+  if (config.length === 0 || isApplied(config, status)) return [];
+  const { id, labels } = machine.metadata;
+  const cluster = labels[LABEL_CLUSTER] ?? "";
+  const configured = async (labels: Record<string, string>) =>
+    (await reader.list(ClusterMachineConfigStatus, { labels })).filter(isConfigured);
+  const controlPlanes = await configured({
+    [LABEL_CLUSTER]: cluster,
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  });
+  const model = isConfigured(status)
+    ? status
+    : (await configured({ [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "" }))[0] ??
+      controlPlanes[0];
+  const [wanted, applied] = [summarize(config), model && appliedOf(model)];
+  const changesFirewall = isFiltering(wanted.firewall) &&
+    !isDeepStrictEqual(wanted.firewall, applied?.firewall);
+  const [security] = await reader.list(TalosSecurityState, {
+    labels: { [LABEL_CACHED_MACHINE]: id },
+  });
+  const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
+  const manifests = await reader.find(KubernetesUpgradeManifestStatus, cluster);
+  const running = status?.spec.redactedCurrentMachineConfig ?? "";
+  const risks = findConfigRisks({
+    ...purpose,
+    wanted,
+    applied,
+    ...isConfigured(status) && {
+      volumes: volumeFactsOf(status, await reader.find(MachineVolumeStatus, id)),
+      beforeLastChange: configBeforeLastChange(status),
+    },
+    controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
+    peers: changesFirewall ? await readPeers(machine, reader) : [],
+    node: await readNodeFacts(machine, reader),
+    runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
+    takenName: await findTakenName(machine, wanted.naming, reader),
+    shared: await findSharedValues(
+      machine,
+      wanted.uniqueValues.filter((value) =>
+        !isConfigured(status) || !applied?.uniqueValues.includes(value)
+      ),
+      reader,
+    ),
+    isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
+  });
+  const stored = status?.spec.drift && (await reader.find(ClusterMachineConfig, id))?.spec;
+  const origin = stored && isSameBytes(stored.data, config) ? stored.origin : undefined;
+  return [
+    ...risks,
+    ...findDriftRisks(status, wanted.redacted, origin),
+    ...await readVirtualIpRisks(machine, wanted, running, reader),
+  ];
+}
+
+/** Whether a configuration that a running machine does not have yet would stop its pods. */
+export async function findNodeChange(
+  machine: Labelled,
+  facts: {
+    readonly config: Found<typeof ClusterMachineConfig>;
+    readonly current: Status | undefined;
+  },
+  reader: Reader,
+): Promise<NodeChange | undefined> {
+  const [config, status] = [facts.config?.spec.data, facts.current];
+  if (!config?.length || !isConfigured(status) || isApplied(config, status)) return undefined;
+  const node = await readNodeFacts(machine, reader);
+  return nodeChangeOf(findNodeRisks(summarize(config), appliedOf(status), node));
+}
+
+/** Why a machine must not get its generated configuration; `undefined` if it may. */
+export async function findConfigHold(
+  machine: Resource<typeof ClusterMachine>,
+  { config, current, boot }: {
+    readonly config: Found<typeof ClusterMachineConfig>;
+    readonly current: Status | undefined;
+    readonly boot: string;
+  },
+  reader: ReaderOf<{ sources: typeof CONFIG_RISK_SOURCES }>,
+): Promise<Reason | undefined> {
+  const data = config?.spec.data;
+  if (!data?.length || machine.metadata.phase !== "running" || isApplied(data, current)) return;
+  const { rolledBack } = await readInputs({ rolledBack: ROLLBACK_HOLD }, machine, reader);
+  if (rolledBack !== undefined) return rolledBack;
+  // The volumes are read first, so that the check uses this record or a later one.
+  const { volumes: record, acceptance } = await readInputs(SOURCES, machine, reader);
+  const hold = findRiskHold(await readConfigRisks(machine, data, current, reader), acceptance);
+  if (hold !== undefined || !isConfigured(current)) return hold;
+  const { volumes } = summarize(data);
+  const { applied } = volumeFactsOf(current, record);
+  const isUnchanged = [...volumes].every(([id, volume]) => {
+    // An outdated record lacks a volume that the last change added.
+    const before = applied.get(id) ?? appliedOf(current).volumes.get(id);
+    const knowsPassphrases = record !== undefined && applied.has(id);
+    return before === undefined || isSameVolume(volume, before) &&
+        (knowsPassphrases || volume.keys.every(({ type }) => type !== "static"));
+  });
+  const isRecorded = record?.spec.boot === boot &&
+    record.spec.configSha256 === current.spec.clusterMachineConfigSha256;
+  const isTracked = [volumes, appliedOf(current).volumes].some(hasOwnVolumes);
+  return isUnchanged || isRecorded || !isTracked
+    ? undefined
+    : MachineReason.WaitingForMachineData("volumes");
+}
+
+const OF_MEMBERS = {
+  members: many(ClusterMachine, LABEL_CLUSTER),
+  configs: unread(many(ClusterMachineConfig, LABEL_CLUSTER)),
+  statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
+  others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
+  node: NODE_SOURCES,
+  links: LINK_SOURCES,
+};
+
+/** For a Cluster: the risks of the configurations that its machines have not received yet. */
+export const PENDING_CONFIG_RISKS: Input<TypesOf<typeof OF_MEMBERS>, LocatedRisk[]> = {
+  mapped: mappedOf(OF_MEMBERS),
+  async read(cluster, reader) {
+    const found: LocatedRisk[] = [];
+    for (const member of await OF_MEMBERS.members.read(cluster, reader)) {
+      const { id } = member.metadata;
+      const config = (await reader.find(ClusterMachineConfig, id))?.spec.data;
+      const status = await reader.find(ClusterMachineConfigStatus, id);
+      const drift = status?.spec.drift;
+      if (config === undefined || isApplied(config, status) && drift === undefined) continue;
+      // A leaving machine often loses its patches, and gets no further configuration.
+      const node = await reader.find(MachineSetNode, id);
+      if (isBeingRemoved(member.metadata, node?.metadata)) continue;
+      if (drift && isApplied(config, status)) {
+        found.push({ risk: driftRisk(drift), machines: [id] });
+      }
+      await longLoops.pause();
+      const risks = await readConfigRisks(member, config, status, reader);
+      found.push(...risks.map((risk) => ({ risk, machines: [id] })));
+    }
+    return found;
+  },
+};

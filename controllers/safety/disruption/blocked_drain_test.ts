@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { createWorld } from "./testing_world.ts";
+import { machineSetSlotsController } from "../rollout/machine_set_slots.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { fakeEtcd } from "../etcd/testing.ts";
+import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
+import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
+import { startHarness } from "../../../cosi/testing.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { decideGrants } from "./budget_plan.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { systemClock } from "../../../base/clock.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { readInputs } from "../../../cosi/inputs.ts";
+
+const LABEL = "nodeLabels: {a: b}";
+const UDEV = "udev: {rules: [a]}";
+const WAITING = {
+  slotRequest: SlotRequest.HEALTHY,
+  redactedCurrentMachineConfig: "version: v1alpha1\nmachine: {}\n",
+};
+
+function configWith(field: string) {
+  return { data: new TextEncoder().encode(`version: v1alpha1\nmachine: {${field}}\n`) };
+}
+
+Deno.test("only a blocked drain yields, and only to a change that needs no reboot", async () => {
+  const cases = [["DrainBlockedByPDB", LABEL, [true]], ["DrainBlockedByPDB", UDEV, []], [
+    "DrainingNode",
+    LABEL,
+    [],
+  ]] as const;
+  for (const [reasonCode, field, expected] of cases) {
+    const { put, drain, ports, reader } = createWorld();
+    drain("w");
+    put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, reasonCode });
+    put(ClusterMachineConfigStatus, "x", WAITING);
+    put(ClusterMachineConfig, "x", configWith(field));
+    const cluster = put(Cluster, "c", {});
+    const inputs = await readInputs(BUDGET_INPUTS, cluster, reader);
+    const facts = await gatherBudgetFacts(
+      ports,
+      cluster,
+      inputs,
+      reader,
+      new AbortController().signal,
+    );
+    deepStrictEqual(decideGrants(facts).spec.waits.map(({ mustYield }) => mustYield), expected);
+  }
+});
+
+Deno.test("a blocked drain yields to the fix of a machine that was never ready", async () => {
+  const { put, drain, ports, reader } = createWorld();
+  drain("w");
+  const reasonCode = "DrainBlockedByPDB";
+  put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, reasonCode });
+  put(ClusterMachineStatus, "x", { ready: false });
+  put(ClusterMachineConfigStatus, "x", { ...WAITING, slotRequest: SlotRequest.UNHEALTHY });
+  put(ClusterMachineConfig, "x", configWith(UDEV));
+  const cluster = put(Cluster, "c", {});
+  const inputs = await readInputs(BUDGET_INPUTS, cluster, reader);
+  const { signal } = new AbortController();
+  const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
+  deepStrictEqual(decideGrants(facts).spec.waits.map(({ mustYield }) => mustYield), [true]);
+});
+
+Deno.test("the slot that a drain has yielded goes to the change that needs no reboot", async () => {
+  const talos = { ...HEALTHY_TALOS, ...fakeEtcd("a") };
+  await using harness = startHarness(
+    machineSetSlotsController({ talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock }),
+  );
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" };
+  for (const id of "abc") {
+    const yielded = id === "a" && { applyingSha256: "a", preRebootBootId: "boot-1" };
+    await createRunningMachine(harness, id);
+    await harness.create(ClusterMachine, id, {}, { labels });
+    await harness.create(ClusterMachineConfig, id, configWith(id === "b" ? UDEV : LABEL), {
+      labels,
+    });
+    await harness.create(ClusterMachineConfigStatus, id, { ...WAITING, ...yielded }, { labels });
+  }
+  await harness.create(MachineSet, "s", {
+    updateStrategyConfig: { rolling: { maxParallelism: 1 } },
+  }, { labels });
+  await harness.eventually(
+    MachineSetSlots,
+    "s",
+    ({ spec }) => deepStrictEqual(spec.slots.map(({ machine }) => machine), ["c"]),
+  );
+});

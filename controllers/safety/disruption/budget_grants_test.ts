@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// What a machine may do once it has a grant, and what the budget remembers between decisions.
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { instantMs } from "../../../cosi/resource.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import type { BudgetFacts, Candidate } from "./budget_plan.ts";
+import { candidate, decide, decideAll, summary } from "./testing_budget.ts";
+import { SUSPECT_MS, YIELD_MS } from "./timers.ts";
+
+const WAITS = "WaitingForDisruptionBudget";
+const FULL = "DisruptionBudgetExhausted";
+const [DRAIN, READY] = [{ step: Step.DRAIN }, { step: Step.READY }];
+const [REMOVAL, REBOOT] = [{ purpose: Purpose.REMOVAL }, { purpose: Purpose.REBOOT }];
+const BROKEN = { isBroken: true };
+const FREE = { limit: Infinity };
+const PLANE = { isControlPlane: true, limit: 3 };
+const FREE_PLANE = { ...PLANE, ...FREE };
+const CLOSED = { holds: { window: RolloutReason.OutsideMaintenanceWindow(undefined) } };
+const FAILING = { objectChecks: { failure: "ceph is degraded" } };
+const JOB = { name: "ceph", round: "1", isPassed: false, failure: "degraded" };
+const FAILED_JOB = { jobs: [JOB] };
+const WANTED = { slotWantedBy: "patch" } as const;
+const LATER = { nowMs: YIELD_MS };
+
+/** The facts after these candidates were granted. */
+function granted(...candidates: Candidate[]): Partial<BudgetFacts> {
+  return { current: decide(candidates.map((each) => ({ ...each, hasStarted: true }))) };
+}
+
+const A = granted(candidate("a"));
+
+const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>, string]>> = {
+  "continues a drain after the window has closed and the checks fail": [
+    [candidate("a", { ...DRAIN, ...CLOSED })],
+    { ...A, ...FAILED_JOB },
+    "a",
+  ],
+  "continues the drain of a removal although the Jobs fail": [
+    [candidate("a", { ...DRAIN, ...REMOVAL })],
+    { ...granted(candidate("a", REMOVAL)), ...FAILED_JOB },
+    "a",
+  ],
+  "holds no operation that has started": [[candidate("a", { hasStarted: true, ...CLOSED })], {
+    down: ["c"],
+    ...FAILING,
+  }, "a"],
+  "does not count a machine against itself": [[candidate("a")], { down: ["a"] }, "a"],
+  "prefers a broken machine": [
+    [candidate("a"), candidate("b", { ...BROKEN, sinceMs: 1 })],
+    {},
+    `b a:${WAITS}`,
+  ],
+  "runs no Jobs for the fix of a broken machine": [[candidate("a", BROKEN)], FAILED_JOB, "a"],
+  "leaves the conditions to the data check for a broken machine's removal": [
+    [candidate("a", { ...BROKEN, ...REMOVAL })],
+    FAILING,
+    "a",
+  ],
+  "runs no Jobs for a rollback": [[candidate("a", { skipsJobs: true })], FAILED_JOB, "a"],
+  "ignores a Job's failure in an earlier round": [
+    [candidate("a")],
+    { ...FAILED_JOB, nowMs: 2 },
+    "a:WaitingForHealthChecks",
+  ],
+  "waits for the machines after a restart if there are checks": [[candidate("a", FREE)], {
+    objectChecks: "passed",
+    hasUnobserved: true,
+  }, "a:WaitingForReconnect"],
+  "does not wait for them only because of a control plane": [[candidate("a", FREE_PLANE)], {
+    hasUnobserved: true,
+  }, "a"],
+  "grants a worker beside a control plane": [
+    [candidate("a", PLANE), candidate("b", { limit: 3 })],
+    {},
+    "a b",
+  ],
+  "grants a control plane beside a worker": [
+    [candidate("a", { limit: 3 }), candidate("b", PLANE)],
+    {},
+    "a b",
+  ],
+  "leaves a control plane that is down to the quorum check": [
+    [candidate("a", PLANE), candidate("b", PLANE)],
+    { down: ["a"] },
+    "a b",
+  ],
+  "leaves control planes without a budget to their slots": [
+    [candidate("a", FREE_PLANE), candidate("b", FREE_PLANE)],
+    {},
+    "a b",
+  ],
+  "waits for a control plane's requested reboot, which has no slot": [
+    [candidate("a", { ...FREE_PLANE, ...REBOOT }), candidate("b", FREE_PLANE)],
+    {},
+    `a b:${WAITS}`,
+  ],
+  "lets two granted machines finish, although the budget has shrunk": [
+    [candidate("a", { ...DRAIN, ...PLANE, limit: 1 }), candidate("b", { ...READY, ...PLANE })],
+    granted(candidate("a"), candidate("b")),
+    "a b",
+  ],
+  "calls the budget exhausted by a drain that only a user ends": [
+    [candidate("a", { purpose: Purpose.DRAIN }), candidate("b")],
+    {},
+    `a b:${FULL}`,
+  ],
+  "does not put two machines without a failure domain into one": [
+    [candidate("a", FREE), candidate("b", FREE)],
+    { domains: new Map() },
+    `a b:${WAITS}`,
+  ],
+  "lets a broken worker wait for a machine that is rebooting": [
+    [candidate("a", READY), candidate("c", BROKEN)],
+    A,
+    `a c:${WAITS}`,
+  ],
+  "does not take the grant from a broken worker for that": [
+    [candidate("a", READY), candidate("c", { ...BROKEN, ...DRAIN })],
+    granted(candidate("a"), candidate("c")),
+    "a c",
+  ],
+  "does not let a broken control plane wait for that": [
+    [candidate("a", READY), candidate("c", { ...BROKEN, ...PLANE, limit: 1 })],
+    A,
+    "a c",
+  ],
+  "takes the slot from a blocked upgrade for a patch": [[candidate("a", WANTED)], {
+    ...LATER,
+    down: ["c"],
+  }, `a:${FULL}:yields`],
+  "does not if no patch waits": [[candidate("a")], { ...LATER, down: ["c"] }, `a:${FULL}`],
+  "does not take it from another patch": [
+    [candidate("a", { ...WANTED, purpose: Purpose.CONFIG })],
+    {
+      ...LATER,
+      down: ["c"],
+    },
+    `a:${FULL}`,
+  ],
+  "does not take it from an upgrade that waits for its turn": [
+    [candidate("a", READY), candidate("b", WANTED)],
+    { ...A, ...LATER },
+    `a b:${WAITS}`,
+  ],
+  "takes no slot from a removal, which has none": [
+    [candidate("a", { ...REMOVAL, slotWantedBy: "fix" })],
+    { ...LATER, down: ["c"] },
+    `a:${FULL}`,
+  ],
+};
+
+for (const [name, [candidates, facts, expected]] of Object.entries(CASES)) {
+  Deno.test(`decideGrants() ${name}`, () =>
+    strictEqual(summary(decide(candidates, facts)), expected));
+}
+
+Deno.test("a grant keeps its start, and follows the purpose of its drain", () => {
+  const [grant] = decide([candidate("a", { ...DRAIN, ...REBOOT })], { ...A, nowMs: 9 }).grants;
+  deepStrictEqual([grant?.purpose, instantMs(grant?.since)], [Purpose.REBOOT, 1]);
+});
+
+Deno.test("the machines that are down are named only while they exhaust the budget", () => {
+  const pair = [candidate("a", { limit: 2 }), candidate("b", { limit: 2 })];
+  deepStrictEqual(decide([candidate("a")], { down: ["c"] }).unavailable, ["c"]);
+  deepStrictEqual(decide(pair, { down: ["c"] }).unavailable, []);
+});
+
+Deno.test("the checks run only for a machine that waits for nothing else", () => {
+  const runs = (fields: Partial<Candidate>, facts: Partial<BudgetFacts>) => {
+    const { spec, needsChecks } = decideAll([candidate("a", fields)], facts);
+    return [needsChecks, spec.checkRound];
+  };
+  deepStrictEqual(runs({}, {}), [false, undefined]);
+  deepStrictEqual(runs({}, { ...FAILED_JOB, down: ["c"] }), [false, undefined]);
+  deepStrictEqual(runs({}, { ...FAILED_JOB, ...FAILING }), [true, undefined]);
+  deepStrictEqual(runs({}, FAILED_JOB), [true, "1"]);
+  match(decide([candidate("a")], FAILED_JOB).waits[0]?.reason ?? "", /"ceph" fails: degraded/);
+});
+
+Deno.test("a Job that passed before a machine came back runs again", () => {
+  const current = { ...decide([candidate("a")]), checkRound: "1" };
+  const jobs = [{ ...JOB, isPassed: true, failure: "" }];
+  strictEqual(
+    summary(decide([candidate("b")], { current, jobs, nowMs: 2 })),
+    "b:WaitingForHealthChecks",
+  );
+});
+
+Deno.test("the machine that was down last stays suspect while another waits for a failing check", () => {
+  const current = decide([], { ...A, ...FAILING, nowMs: 0 });
+  const untilMs = (candidates: Candidate[], nowMs: number) =>
+    instantMs(decide(candidates, { ...FAILING, current, nowMs }).lastMachineUntil) - SUSPECT_MS;
+  const lateMs = SUSPECT_MS - 1;
+  deepStrictEqual([
+    untilMs([candidate("b")], 5),
+    untilMs([], lateMs),
+    untilMs([candidate("b")], lateMs),
+  ], [
+    0,
+    0,
+    lateMs,
+  ]);
+  const again = [candidate("a", { disruption: "next" })];
+  strictEqual(summary(decide(again, { ...FAILING, current })), "a");
+  strictEqual(summary(decide(again, { objectChecks: "due", current })), "a:WaitingForHealthChecks");
+  strictEqual(decide([], A).lastMachine, "");
+  strictEqual(decide([], { ...FAILING, current, nowMs: SUSPECT_MS }).lastMachineUntil, undefined);
+});
+
+Deno.test("a grant forgets that its machine was broken only if it recovers before its fix", () => {
+  const facts = granted(candidate("a", BROKEN));
+  const wasBroken = (fields: Partial<Candidate>) =>
+    decide([candidate("a", fields)], facts).grants[0]?.wasBroken;
+  deepStrictEqual([wasBroken({ ...DRAIN, ...BROKEN }), wasBroken(READY), wasBroken(DRAIN)], [
+    true,
+    true,
+    false,
+  ]);
+});

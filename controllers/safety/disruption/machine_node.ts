@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the Kubernetes node of a machine, and whether its drain still holds. @module */
+
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { codeOf } from "../../../base/errors.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+} from "../../../resources/cluster/cluster_machine.ts";
+import type { Labelled, TypesOf } from "../../../cosi/inputs.ts";
+import type { Reason } from "../../../base/reason.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import type { DrainPort, NodeReference } from "./drain.ts";
+import type { Reader } from "../../../cosi/reader.ts";
+import type { Condition } from "../health/condition.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { TalosNodename } from "../../../resources/talos_cache/cluster.ts";
+
+/** The node of a machine. */
+export interface MachineNode extends NodeReference {
+  /** The machine leaves, and one that stays has the same node name and now owns the Node. */
+  readonly isShared?: boolean;
+}
+
+type NodeReader = Reader<
+  | typeof Cluster
+  | typeof ClusterMachine
+  | typeof ClusterMachineIdentity
+  | typeof Machine
+  | typeof MachineSetNode
+  | typeof TalosNodename
+  | typeof ClusterBootstrapStatus
+  | TypesOf<typeof KUBERNETES_TARGET_INPUTS>
+>;
+
+/** Absent if the machine has no node name, or its cluster has no Kubernetes. */
+export async function findMachineNode(
+  { metadata: { id, labels } }: Labelled,
+  reader: NodeReader,
+): Promise<MachineNode | undefined> {
+  const clusterId = labels[LABEL_CLUSTER] ?? "";
+  const name = await findNodeName(id, reader);
+  const cluster = await findKubernetesTarget(clusterId, reader);
+  const bootstrap = await reader.find(ClusterBootstrapStatus, clusterId);
+  if (!name || cluster === undefined || bootstrap?.spec.bootstrapped === false) return undefined;
+  const isLeaving = await isStaying(id, reader) === false &&
+    (await reader.find(Cluster, clusterId))?.metadata.phase === "running";
+  return { cluster, name, isShared: isLeaving && await isNameKept(name, clusterId, reader) };
+}
+
+/** No identity is recorded for a deleted ClusterMachine, whose machine may boot only afterwards. */
+async function findNodeName(id: string, reader: NodeReader): Promise<string | undefined> {
+  const recorded = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
+  if (recorded || (await reader.find(ClusterMachine, id))?.metadata.phase !== "tearingDown") {
+    return recorded;
+  }
+  // Without an identity, no Lease can show that it is dead, so its drain would be awaited for ever.
+  if (!(await reader.find(Machine, id))?.spec.connected) return undefined;
+  const labels = { [LABEL_CACHED_MACHINE]: id };
+  return (await reader.list(TalosNodename, { labels }))[0]?.spec.nodename;
+}
+
+/** Whether a machine that stays in the cluster has this node name. */
+async function isNameKept(
+  nodename: string,
+  cluster: string,
+  reader: NodeReader,
+): Promise<boolean> {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  for (const { metadata, spec } of await reader.list(ClusterMachineIdentity, { labels })) {
+    if (spec.nodename === nodename && await isStaying(metadata.id, reader)) return true;
+  }
+  return false;
+}
+
+/** Whether a machine stays in its cluster; absent if it is in none. */
+export async function isStaying(id: string, reader: NodeReader): Promise<boolean | undefined> {
+  const member = (await reader.find(ClusterMachine, id))?.metadata;
+  return member && !isBeingRemoved(member, (await reader.find(MachineSetNode, id))?.metadata);
+}
+
+/** Whether a drain still holds; `kept` also if the node was not drained. */
+export type Cordon = "kept" | "lifted" | "unknown";
+
+/** Reads the cordon of a drained node. */
+export async function readCordon(
+  kubernetes: Pick<DrainPort, "listNodes">,
+  node: MachineNode | undefined,
+  { isDrained, hadNoNode }: Partial<Pick<MachineDisruptionSpec, "isDrained" | "hadNoNode">>,
+  signal: AbortSignal,
+): Promise<Cordon> {
+  if (node === undefined || node.isShared || !isDrained) return "kept";
+  try {
+    const nodes = await kubernetes.listNodes(node.cluster, { signal, name: node.name });
+    const found = nodes.find(({ name }) => name === node.name);
+    return found && (hadNoNode || !found.isUnschedulable) ? "lifted" : "kept";
+  } catch (error) {
+    if (codeOf(error) === undefined || signal.aborted) throw error;
+    return hadNoNode ? "lifted" : "unknown";
+  }
+}
+
+/** Why a drain that has ended, or was waived, permits no call now. */
+export function whyDrainIsVoid(
+  { wasBroken }: MachineDisruptionSpec,
+  condition: Condition["kind"],
+  cordon: Cordon,
+): Reason | undefined {
+  if (cordon === "lifted") {
+    return RemovalReason.DrainingNode("the node was uncordoned or is new, and is drained first");
+  }
+  if (condition === "broken") return undefined;
+  if (cordon === "unknown") return DisruptionReason.CordonUnknown();
+  return wasBroken
+    ? RemovalReason.DrainingNode("the machine has recovered, and is drained first")
+    : undefined;
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads from the state how a cluster's machines are taken down. @module */
+
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import {
+  type DisruptionBudget,
+  disruptionBudgetOf,
+  drainModeOf,
+} from "../../../resources/cluster/disruption_budget.ts";
+import { type Settings, settingsOf } from "../../../resources/cluster/settings.ts";
+import { readMachineSettings } from "../../shared/machine_settings.ts";
+import { derived, parent, quiet, siblings } from "../../../cosi/inputs.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+
+/** The settings that decide how a machine is taken down, with the server's defaults. */
+export interface DisruptionPolicy {
+  readonly settings: Settings;
+  readonly budget: DisruptionBudget;
+  readonly drainMode: NonNullable<Settings["drain"]>;
+  readonly hasChecks: boolean;
+}
+
+/** The policy of a cluster, or of one of its machines. */
+export function readDisruptionPolicy(
+  state: StateView,
+  cluster: string,
+  machine = "",
+): DisruptionPolicy {
+  const settings = readMachineSettings(state, cluster, machine);
+  const policy = peekResource(state, RiskPolicy, RISK_POLICY_ID);
+  const hasJobs =
+    listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: cluster }).length > 0;
+  return {
+    settings,
+    budget: disruptionBudgetOf(settings, policy, hasJobs),
+    drainMode: drainModeOf(settings, policy),
+    hasChecks: hasJobs || settings.healthChecks !== undefined,
+  };
+}
+
+/** Whether the cluster of a machine has a health check of either kind. It causes no reconcile. */
+export const HAS_HEALTH_CHECKS = quiet(derived(
+  { cluster: parent(Cluster, LABEL_CLUSTER), jobs: siblings(KubernetesHealthCheck, LABEL_CLUSTER) },
+  ({ cluster, jobs }) =>
+    jobs.length > 0 || settingsOf(cluster?.metadata).healthChecks !== undefined,
+));

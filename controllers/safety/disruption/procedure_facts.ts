@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The inputs and decisions of the procedure that takes a machine down. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import type {
+  ClusterDisruptionsSpec,
+  MachineDisruptionSpec,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { Settings } from "../../../resources/cluster/settings.ts";
+import type { GatedChange } from "../health/gate.ts";
+import type { Verdict } from "../health/stabilization.ts";
+import type { OperationFacts, PendingOperation } from "./pending_operations.ts";
+import type { Cordon } from "./machine_node.ts";
+import type { ConditionEvidence } from "../health/condition.ts";
+import type { Holds } from "./holds.ts";
+
+/** The inputs of the procedure, in addition to the ClusterMachine. */
+export interface ProcedureFacts extends OperationFacts {
+  readonly budget: ClusterDisruptionsSpec | undefined;
+  readonly settings: Settings;
+  readonly drainMode: NonNullable<Settings["drain"]>;
+  /** The machine has a node, and its cluster a Kubernetes endpoint. */
+  readonly hasNode: boolean;
+  /** Absent until this server has observed the machine. */
+  readonly evidence: ConditionEvidence | undefined;
+  readonly holds: Partial<Holds>;
+  readonly cordon: Cordon;
+  readonly hasChecks: boolean;
+  /** Before a requested reboot: the health checks that fail. */
+  readonly failing?: readonly string[];
+  readonly baseline?: GatedChange["baseline"];
+  /** After a requested reboot: the verdict of the health gate. */
+  readonly verdict?: Verdict;
+  /** Set while the probes run before the reboot. */
+  readonly baselineWait?: Reason | undefined;
+}
+
+/** What a drain waits for. */
+export interface DrainRules {
+  readonly isStrict: boolean;
+  /** It ends when the evictions are accepted, although the pods still run. */
+  readonly onlyEvicts: boolean;
+}
+
+/** A call to Kubernetes or Talos, whose result updates the record. */
+export interface ProcedureAction {
+  readonly call: "inspect" | "drain" | "uncordon" | "reboot" | "deleteRequest";
+  readonly record: MachineDisruptionSpec;
+  readonly drain?: DrainRules;
+}
+
+/** Changed fields of a MachineDisruption. */
+export type Changes = Partial<Omit<MachineDisruptionSpec, "$typeName" | "$unknown">>;
+
+/** The decision of one step. */
+export interface Move {
+  readonly changes?: Changes;
+  readonly call?: ProcedureAction["call"];
+  readonly drain?: DrainRules;
+  readonly waiting?: Reason;
+  readonly retryAfterMs?: number;
+}
+
+/** The inputs of one step. */
+export interface Situation extends ProcedureFacts {
+  readonly id: string;
+  readonly record: MachineDisruptionSpec;
+  readonly operations: readonly PendingOperation[];
+}

@@ -1,0 +1,389 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The one procedure that takes a machine down: wait for a grant, cordon and drain the node, let the
+ * operations act, and uncordon the node when none of them wants it down any more.
+ *
+ * Operations that meet on one machine share its grant, so a fix reaches a machine that an earlier
+ * change has broken. `guards.ts` says which operations drain a broken machine.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { sh } from "../../../base/shell.ts";
+import type { Plan, Write } from "../../../cosi/plan.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import {
+  DisruptionPurpose as Purpose,
+  type MachineDisruptionSpec,
+  MachineDisruptionSpec_Step as Step,
+  MachineDisruptionSpecSchema,
+  RequestedRebootSchema,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import type { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { findRequest, listPendingOperations, type PendingOperation } from "./pending_operations.ts";
+import { LOST_MS, NO_API_MS } from "./timers.ts";
+import { applies, asGuarded, findRefusal } from "./guards.ts";
+import { admits, isFarBack } from "./budget_plan.ts";
+import { decideCondition } from "../health/condition.ts";
+import type {
+  Changes,
+  DrainRules,
+  Move,
+  ProcedureAction,
+  ProcedureFacts,
+  Situation,
+} from "./procedure_facts.ts";
+import { isNodeTicket } from "./tickets.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+
+type Member = Resource<typeof ClusterMachine>;
+
+const CALL_RETRY_MS = 2_000;
+/** The requeue interval while a timeout may expire, in ms. */
+const REQUEUE_MS = 10_000;
+
+/** The other operations report their waits themselves. */
+const REPORTED = [Purpose.REBOOT, Purpose.DRAIN, Purpose.REPAIR];
+
+/** A missing Node counts as drained until it appears. */
+export const WITHOUT_NODE: Changes = { isDrained: true, hadNoNode: true };
+
+/** The fields that begin a step. */
+export function enter(step: Step, nowMs: number): Changes {
+  const drain = step === Step.READY ? {} : { isDrained: false, hadNoNode: false };
+  const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
+  return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
+}
+
+/** Plans the next step of a machine's disruption. */
+export function planDisruption(
+  machine: Member,
+  facts: ProcedureFacts,
+): Plan<typeof MachineDisruption, ProcedureAction> {
+  const { current, request } = facts;
+  const stored = current?.spec ?? create(MachineDisruptionSpecSchema, { step: Step.UNCORDON });
+  if (request?.metadata.phase === "running" && findRequest(machine, facts) === undefined) {
+    return write(machine, stored, { call: "deleteRequest", retryAfterMs: 0 });
+  }
+  const operations = listPendingOperations(machine, facts);
+  const [first] = operations;
+  if (first === undefined) return planRelease(machine, stored, facts);
+
+  const isOver = stored.step === Step.UNCORDON;
+  // The grant ends with the uncordon. If that fails, the next operation may be the fix.
+  if (isOver && stored.cordoned && stored.blocker === "") {
+    return planRelease(machine, stored, facts);
+  }
+  const begun = isOver ? enqueue(first.ticket, facts.nowMs) : {};
+  const record = { ...stored, ...begun, ...observe(stored, operations, facts) };
+  const isPending = operations.some(({ isSent }) => !isSent);
+  // A locked machine goes back into service, so that its reboot does not keep the budget.
+  if (
+    facts.holds.lock && first.purpose === Purpose.REBOOT && isPending && record.step !== Step.QUEUED
+  ) {
+    return planRelease(machine, stored, facts);
+  }
+  const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
+  const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
+    !stored.tickets.includes(first.ticket);
+  if (isPending && (hasRecovered || isNewRemoval)) {
+    // A cordoned node keeps its grant, because it still uses the budget.
+    const changes = {
+      ...enqueue(first.ticket, facts.nowMs),
+      ...record.cordoned && { id: record.id },
+    };
+    return write(machine, record, {
+      changes,
+      waiting: DisruptionReason.WaitingForDisruptionBudget(),
+      retryAfterMs: 0,
+    });
+  }
+  const situation = { ...facts, id: machine.metadata.id, record, operations };
+  const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
+  return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
+    ? plan
+    : { ...plan, retryAfterMs };
+}
+
+/** No timer runs for a ready worker in a long queue. Its status or its place in the queue wakes it. */
+function isOnlyQueued({ id, record, budget, evidence }: Situation, reasonCode = ""): boolean {
+  const place = budget?.waits.findIndex(({ machine }) => machine === id) ?? -1;
+  return record.step === Step.QUEUED && !record.cordoned && isFarBack(place, reasonCode) &&
+    evidence?.live !== undefined && evidence.controlPlane === undefined &&
+    record.unreadySince === undefined;
+}
+
+/** The fields that ask for a new grant. */
+function enqueue(ticket: string, nowMs: number): Changes {
+  return {
+    ...enter(Step.QUEUED, nowMs),
+    id: `${ticket}@${nowMs}`,
+    wasBroken: false,
+    hasStarted: false,
+  };
+}
+
+function observe(
+  stored: MachineDisruptionSpec,
+  operations: readonly PendingOperation[],
+  { evidence, nowMs }: ProcedureFacts,
+): Changes {
+  const isNew = stored.step === Step.UNCORDON;
+  const condition = evidence && decideCondition(evidence, isNew ? {} : stored, nowMs);
+  return {
+    purpose: operations[0]?.purpose ?? Purpose.UNSPECIFIED,
+    tickets: operations.map(({ ticket }) => ticket),
+    // An earlier release has started operations without a record.
+    hasStarted: operations.some(({ hasStarted, isSent }) =>
+      hasStarted && (isSent || isNew || stored.hasStarted)
+    ),
+    ...condition?.times,
+    isBroken: condition?.kind === "broken",
+    mustYield: false,
+  };
+}
+
+const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
+  [Step.QUEUED]: (situation) => {
+    const { id, record, budget } = situation;
+    const grant = budget?.grants.find(({ machine, disruption }) =>
+      machine === id && disruption === record.id
+    );
+    const waiting = DisruptionReason.WaitingForDisruptionBudget();
+    const wait = findWait(situation);
+    if (wait === undefined && admits(grant, record.purpose)) return begin(situation);
+    // The last uncordon has failed. Without a grant, the budget does not count the node.
+    const isLeftOver = record.cordoned && grant === undefined && situation.hasNode;
+    return { waiting, ...wait, ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS } };
+  },
+  [Step.INSPECT]: drain,
+  [Step.DRAIN]: drain,
+  [Step.READY]: (situation) => {
+    const { record, operations, current, cordon, nowMs } = situation;
+    if (cordon === "lifted") {
+      return {
+        changes: { ...enter(Step.INSPECT, nowMs), hasStarted: false },
+        waiting: CORDONING,
+        retryAfterMs: 0,
+      };
+    }
+    // The earlier operation may have skipped the drain, and a user may have uncordoned the node.
+    const added = record.purpose === Purpose.DRAIN && !record.isDrained
+      ? operations
+      : operations.filter(({ ticket }) => !current?.spec.tickets.includes(ticket));
+    return needsDrain({ ...situation, operations: added }) ? begin(situation) : reboot(situation);
+  },
+  [Step.UNCORDON]: () => ({}),
+};
+
+/** A hold also stops a drain, and so does the budget if another machine has failed since. */
+function findWait({ id, budget, holds, record }: Situation): Move | undefined {
+  const wait = budget?.waits.find(({ machine }) => machine === id);
+  const hold = record.hasStarted
+    ? undefined
+    : findRefusal(asGuarded(record), { ...holds, window: undefined });
+  const waiting = hold ?? (wait && storedReason(wait.reasonCode, wait.reason));
+  return waiting && { changes: { mustYield: wait?.mustYield ?? false }, waiting };
+}
+
+function needsDrain({ record, operations, drainMode, hasNode }: Situation): boolean {
+  if (!hasNode || record.hasStarted) return false;
+  // The pods of a broken machine may never terminate, so a requested drain follows its fix.
+  const isFixFirst = record.isBroken && record.purpose !== Purpose.DRAIN;
+  const drains = ({ purpose }: PendingOperation) =>
+    applies("drain", asGuarded({ ...record, purpose })) &&
+    !(isFixFirst && purpose === Purpose.DRAIN);
+  return operations.filter(drains).some(({ ticket, purpose }) =>
+    purpose === Purpose.DRAIN ||
+    drainMode !== "none" &&
+      (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeTicket(ticket))
+  );
+}
+
+const CORDONING = RemovalReason.DrainingNode("cordoning the node");
+
+function begin(situation: Situation): Move {
+  if (!needsDrain(situation)) return skipDrain(situation);
+  return { changes: enter(Step.INSPECT, situation.nowMs), waiting: CORDONING, retryAfterMs: 0 };
+}
+
+function skipDrain({ record, hasNode, nowMs }: Situation): Move {
+  const isRemoval = record.purpose === Purpose.REMOVAL;
+  const drained = isRemoval && !hasNode && WITHOUT_NODE;
+  const wasBroken = record.isBroken && !isRemoval;
+  return { changes: { ...enter(Step.READY, nowMs), wasBroken, ...drained }, retryAfterMs: 0 };
+}
+
+function drain(situation: Situation): Move {
+  const { record, settings, nowMs } = situation;
+  const wait = findWait(situation);
+  if (wait !== undefined) return wait;
+  if (!needsDrain(situation)) return skipDrain(situation);
+  const call = record.step === Step.INSPECT ? "inspect" : "drain";
+  if (record.blocker === "") {
+    const waiting = call === "drain" ? RemovalReason.DrainingNode("draining the node") : CORDONING;
+    return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: 0 };
+  }
+  const elapsedMs = nowMs - instantMs(record.since);
+  const isLate = elapsedMs > settings.drainTimeoutMs;
+  // An API that has listed the nodes is there, whatever it refuses afterwards.
+  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS;
+  const { onTimeout, withoutApi, advice } = endOfDrain(situation);
+  if (isLate && onTimeout === "proceed" || hasNoApi && withoutApi === "proceed") {
+    return skipDrain(situation);
+  }
+  const remedy = record.hasListedPods
+    ? "add capacity or relax the PodDisruptionBudget"
+    : "fix that error";
+  const waiting = isLate
+    ? RemovalReason.DrainTimedOut(
+      `the node cannot be drained: ${record.blocker}; ${remedy}, or ${advice}`,
+    )
+    : storedReason(record.blockerCode, `draining the node: ${record.blocker}`);
+  return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: CALL_RETRY_MS };
+}
+
+/** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
+function drainRulesOf({ record, drainMode, hasChecks }: Situation): DrainRules {
+  const isRemoval = record.purpose === Purpose.REMOVAL;
+  const onlyEvicts = isRemoval && record.isBroken;
+  return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
+}
+
+type Ending = "block" | "proceed";
+
+/** What a drain does when it times out and when it finds no Kubernetes API, and how to force it. */
+function endOfDrain(
+  { id, record, settings, drainMode, cluster, hasChecks, evidence }: Situation,
+): { readonly onTimeout: Ending; readonly withoutApi: Ending; readonly advice: string } {
+  const { rebootAnyway } = settings;
+  switch (record.purpose) {
+    case Purpose.REMOVAL: {
+      // When all control planes leave, the last ones lose the API. The quorum guards any others.
+      const isApiGone = record.isBroken && evidence?.controlPlane !== undefined && !hasChecks;
+      const ending = drainMode === "strict" || hasChecks ? "block" : "proceed";
+      const advice = `wipe it with its pods' data with "${sh`batuta ctl machine release ${id}`}"`;
+      return { onTimeout: ending, withoutApi: isApiGone ? "proceed" : ending, advice };
+    }
+    case Purpose.UPGRADE: {
+      const isForced = rebootAnyway === "always" || rebootAnyway === cluster?.spec.talosVersion;
+      const advice = 'stop the pods with "batuta ctl cluster upgrade --reboot-anyway"';
+      return { onTimeout: isForced ? "proceed" : "block", withoutApi: "block", advice };
+    }
+    case Purpose.DRAIN: {
+      const advice = `end the drain with "${sh`batuta ctl machine uncordon ${id}`}"`;
+      return { onTimeout: "block", withoutApi: "block", advice };
+    }
+    default: {
+      const onTimeout = rebootAnyway === "always" ? "proceed" : "block";
+      const advice = `stop the pods with the annotation "${SETTINGS.rebootAnyway.key}: always"`;
+      return { onTimeout, withoutApi: drainMode === "strict" ? "block" : "proceed", advice };
+    }
+  }
+}
+
+/** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
+function reboot(situation: Situation): Move {
+  const { record, operations, boot, upgrade, verdict, nowMs } = situation;
+  const { ticket } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
+  if (ticket === undefined) return {};
+  const { RebootInProgress, RebootStalled } = DisruptionReason;
+  const isReachable = situation.evidence?.live !== undefined;
+  const progress = record.reboot?.ticket === ticket ? record.reboot : undefined;
+  if (progress === undefined || progress.boot === boot && progress.sent === undefined) {
+    if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
+      return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
+    }
+    if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
+    const waiting = RebootInProgress("requesting a reboot");
+    if (progress === undefined) {
+      if (situation.baselineWait !== undefined) return { waiting: situation.baselineWait };
+      const tolerated = [...situation.failing ?? []];
+      const changes = {
+        reboot: create(RequestedRebootSchema, {
+          ticket,
+          boot,
+          tolerated,
+          baseline: situation.baseline,
+        }),
+      };
+      return { changes, waiting, retryAfterMs: 0 };
+    }
+    return {
+      call: "reboot",
+      waiting: record.blocker ? storedReason(record.blockerCode, record.blocker) : waiting,
+      retryAfterMs: CALL_RETRY_MS,
+    };
+  }
+  if (progress.boot === boot && situation.evidence !== undefined && !isReachable) {
+    // Some machines keep their WireGuard key, so going down is the only sign of their reboot.
+    const waiting = RebootInProgress("the machine is rebooting");
+    return { changes: { reboot: { ...progress, boot: "" } }, waiting, retryAfterMs: 0 };
+  }
+  if (verdict?.isPassed) return { call: "deleteRequest", retryAfterMs: 0 };
+  const finding = verdict?.reason ?? "the machine is rebooting";
+  const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
+  return {
+    waiting: isLate ? RebootStalled(finding) : RebootInProgress(finding),
+    retryAfterMs: isLate ? REQUEUE_MS : HEALTH_POLL_MS,
+  };
+}
+
+function planRelease(
+  machine: Member,
+  record: MachineDisruptionSpec,
+  { current, config, request, setNode, hasNode, nowMs }: ProcedureFacts,
+): Plan<typeof MachineDisruption, ProcedureAction> {
+  const isLeaving = isBeingRemoved(machine.metadata, setNode?.metadata);
+  if (isLeaving && current !== undefined && config !== undefined && !config.spec.removal) {
+    // The removal is about to take the grant over.
+    return write(machine, record, {});
+  }
+  const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");
+  if (!record.cordoned || !hasNode || isGone) {
+    // The record stays until a request to wipe disks has expired or its removal has begun.
+    return request?.metadata.phase === "running"
+      ? write(machine, { ...record, step: Step.UNCORDON, tickets: [], cordoned: false }, {})
+      : { kind: "destroy", reason: "no operation takes the machine down" };
+  }
+  const waiting = RemovalReason.DrainingNode("uncordoning the node");
+  if (record.step !== Step.UNCORDON) {
+    const changes = { ...enter(Step.UNCORDON, nowMs), tickets: [], mustYield: false };
+    return write(machine, record, { changes, waiting, retryAfterMs: 0 });
+  }
+  return write(machine, record, {
+    call: "uncordon",
+    waiting: record.blocker === ""
+      ? waiting
+      : storedReason(record.blockerCode, `${waiting.message}: ${record.blocker}`),
+    retryAfterMs: record.blocker === "" ? 0 : CALL_RETRY_MS,
+  });
+}
+
+function write(
+  { metadata: { labels } }: Member,
+  before: MachineDisruptionSpec,
+  { changes, call, drain, waiting, retryAfterMs = REQUEUE_MS }: Move,
+): Write<typeof MachineDisruption, ProcedureAction> {
+  const { message: reason = "", code: reasonCode = "" } = waiting ?? {};
+  const record = { ...before, ...changes, reason, reasonCode };
+  const isReported = REPORTED.includes(record.purpose) || record.step === Step.UNCORDON;
+  return {
+    kind: "write",
+    labels,
+    spec: record,
+    retryAfterMs,
+    ...waiting !== undefined && isReported && { waiting },
+    ...call !== undefined && { action: { call, record, ...drain && { drain } } },
+  };
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tells an operation whether it may take its machine down.
+ *
+ * The operation stores its intent in its own status, where `pending_operations.ts` finds it. It acts only while
+ * the machine's MachineDisruption is ready for its ticket. A ticket is never used again, so a record
+ * that is about to be released cannot clear a later operation.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../base/reason.ts";
+import type { Reader } from "../../../cosi/reader.ts";
+import {
+  type MachineDisruptionSpec,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+
+type Disruption = MachineDisruptionSpec | undefined;
+
+/** The one ticket that recurs, after a cancellation. The final check reads the cordon again. */
+export const REMOVAL_TICKET = "removal";
+
+/** The ticket of one round of an upgrade. A rollback within the round has its own. */
+export function upgradeTicketOf({ rounds, target }: MachineUpgradeSpec): string {
+  return `upgrade/${rounds}/${target?.version}/${target?.schematic.slice(0, 8)}`;
+}
+
+/** The ticket of the repair that holds a rollout slot. */
+export function repairTicketOf({ number }: MachineSlot): string {
+  return `repair/${number}`;
+}
+
+/** The ticket of a new node name, node IP or NoExecute taint. */
+export function nodeTicketOf(serial: number): string {
+  return `node/${serial}`;
+}
+
+/** Such a change stops pods without the graceful shutdown of a reboot, so `basic` drains for it too. */
+export function isNodeTicket(ticket: string): boolean {
+  return ticket.startsWith("node/");
+}
+
+/** Why the operation with this ticket must wait; absent if it may take the machine down. */
+export function findDisruptionWait(disruption: Disruption, ticket: string): Reason | undefined {
+  if (!disruption?.tickets.includes(ticket)) return DisruptionReason.WaitingForDisruptionBudget();
+  return disruption.step === Step.READY
+    ? undefined
+    : storedReason(disruption.reasonCode, disruption.reason);
+}
+
+/** Like {@linkcode findDisruptionWait}, but only if the operation must return its rollout slot. */
+export function findYield(disruption: Disruption, ticket: string): Reason | undefined {
+  return disruption?.mustYield && disruption.tickets.includes(ticket)
+    ? findDisruptionWait(disruption, ticket)
+    : undefined;
+}
+
+/** Whether the node is uncordoned after an operation, or stays down for another one. */
+export function isReleased(disruption: Disruption, ticket: string): boolean {
+  return disruption?.step !== Step.UNCORDON && !disruption?.tickets.includes(ticket);
+}
+
+/**
+ * The machines of a set that may go down at any moment: those with a rollout slot, unless they wait
+ * for the disruption budget. The operation that holds the budget would wait for them forever.
+ */
+export async function listActiveSlots(
+  labels: Readonly<Record<string, string>>,
+  reader: Reader<typeof MachineSetSlots | typeof ClusterDisruptions>,
+): Promise<MachineSlot[]> {
+  const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+  const { waits = [] } =
+    (await reader.find(ClusterDisruptions, labels[LABEL_CLUSTER] ?? ""))?.spec ??
+      {};
+  return (slots?.spec.slots ?? []).filter((slot) =>
+    waits.every(({ machine }) => machine !== slot.machine)
+  );
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Collects the evidence about one machine from its Talos API and its cluster. @module */
+
+import { formatError } from "../../../base/errors.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { ownApiServer } from "../../shared/kubernetes_target.ts";
+import type { LiveStatus } from "../../shared/live_status.ts";
+import { type Evidence, isBooted } from "./checks.ts";
+
+/** The calls that provide evidence. None of them changes anything. */
+export interface EvidencePorts {
+  readonly talos: Pick<TalosApi, "readComponents" | "etcdStatus">;
+  readonly kubernetes: Pick<KubernetesApi, "readNodeEvidence" | "health">;
+}
+
+/** The machine to collect evidence about. */
+export interface Subject {
+  readonly isControlPlane: boolean;
+  readonly live: LiveStatus | undefined;
+  readonly target: TalosTarget | undefined;
+  /** Absent for a cluster without control planes. */
+  readonly cluster: KubernetesTarget | undefined;
+  /** Also collects the outcomes: for a new baseline, or to compare them with this one. */
+  readonly baseline?: OutcomeBaseline | "new" | undefined;
+  /** Accepts evidence that only watches have confirmed for this long, in ms. */
+  readonly maxAgeMs: number;
+}
+
+/** The deadline of one call, in ms. A machine that is slower counts as unreachable for now. */
+const CALL_MS = 5_000;
+
+/** Collects evidence. A failed call is evidence too, so only an abort throws. */
+export async function collectEvidence(
+  { talos, kubernetes }: EvidencePorts,
+  { isControlPlane, live, target, cluster, baseline, maxAgeMs }: Subject,
+  signal: AbortSignal,
+): Promise<Evidence> {
+  if (target === undefined || !isBooted(live)) return { isControlPlane, live, components: "" };
+  const asText = (error: unknown): string => {
+    if (signal.aborted) throw error;
+    return formatError(error);
+  };
+  const options = { signal, timeoutMs: CALL_MS };
+  const outcomes = baseline === "new" ? "before" : baseline && "after";
+  const [components, etcd] = await Promise.all([
+    talos.readComponents(target, isControlPlane, { ...options, outcomes, maxAgeMs }).catch(asText),
+    isControlPlane ? talos.etcdStatus(target, options).catch(asText) : undefined,
+  ]);
+  const evidence = { isControlPlane, live, components, etcd };
+  if (typeof components === "string" || cluster === undefined) return evidence;
+  const api = isControlPlane ? ownApiServer(cluster, target.address) : cluster;
+  const { nodename, registersNode, staticPods } = components;
+  const daemonSets = baseline === "new" ? [] : baseline?.daemonSets;
+  const query = { node: nodename, daemonSets, pods: staticPods.map(({ name }) => name) };
+  const node = !registersNode
+    ? undefined
+    : nodename === ""
+    ? "the machine has no node name"
+    : await kubernetes.readNodeEvidence(api, query, { signal, maxAgeMs }).catch(asText);
+  // Check /readyz after the mirror pod: once that pod is current, the previous API server can no
+  // longer answer.
+  const readyz = isControlPlane ? await kubernetes.health(api, { signal }) : undefined;
+  return { ...evidence, node, readyz };
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps a change that was rolled back on one machine from the rest of its cluster. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import { derived, type FactsOf, one, quiet, siblings } from "../../../cosi/inputs.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
+import {
+  AppliedPatches,
+  changedPatches,
+  ConfigRollback,
+  rolledBackPatches,
+  toPatchSet,
+} from "../../../resources/config/config_rollback.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+
+const INPUTS = {
+  rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
+  desired: quiet(one(ClusterMachineConfigPatch)),
+  applied: quiet(one(AppliedPatches)),
+};
+
+/** Why a machine must not get its desired patches. A change that the machine already runs holds nothing. */
+export function findRollbackHold(
+  id: string,
+  { rollbacks, desired, applied }: FactsOf<typeof INPUTS>,
+): Reason | undefined {
+  if (desired === undefined || rollbacks.length === 0) return undefined;
+  if (rollbacks.some(({ metadata, spec }) => metadata.id === id && spec.restored)) return undefined;
+  const running = applied?.spec.pending ?? applied?.spec.passed;
+  const pending = new Set(changedPatches(running, toPatchSet(desired)));
+  for (const { metadata, spec } of rollbacks) {
+    const held = rolledBackPatches(spec).filter((patch) => pending.has(patch));
+    if (held.length > 0) return RolloutReason.PatchHeld(metadata.id);
+  }
+}
+
+/** The input for a ClusterMachine. */
+export const ROLLBACK_HOLD = derived(
+  INPUTS,
+  (facts, { metadata }) => findRollbackHold(metadata.id, facts),
+);

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds a desired Talos or Kubernetes version that is lower than the running one. The commands that
+ * ask for a downgrade or a rollback acknowledge this risk themselves.
+ *
+ * @module
+ */
+
+import { isLowerVersion } from "../../../lang/version.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Step as Step,
+} from "../../../proto/gen/batuta/upgrade_pb.ts";
+import type { TalosUpgradeStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import type { Image } from "../../config/image/system_image.ts";
+import type { Risk } from "./risk.ts";
+
+function downgrade(product: string, running: string, wanted: string): Risk {
+  return {
+    reason: RiskReason.UnrequestedDowngrade(
+      `this is a downgrade of ${product} from ${running} to ${wanted}`,
+    ),
+    advice: `set the version to ${running} in the template or the Cluster`,
+    isCertain: false,
+    change: `${product} ${wanted}`,
+  };
+}
+
+/**
+ * The risk of a machine that runs, or is getting, a newer Talos than its cluster specifies.
+ *
+ * @param status Names the versions that the cluster had. A machine that has joined with another one
+ * gets the cluster's version, as its user has asked.
+ */
+export function findTalosDowngrade(
+  { installed, target, step, rounds }: MachineUpgradeSpec,
+  wanted: Pick<Image, "version" | "talos">,
+  status: TalosUpgradeStatusSpec | undefined,
+): Risk[] {
+  const had = [status?.lastUpgradeVersion, status?.currentUpgradeVersion];
+  if (installed === undefined || rounds === 0 && !had.includes(installed.version)) return [];
+  const newer = [installed, step === Step.NONE ? undefined : target]
+    .find((image) => image !== undefined && isLowerVersion(wanted.talos, image.talos));
+  return newer === undefined ? [] : [downgrade("Talos", newer.version, wanted.version)];
+}
+
+/** The risk of a cluster in which a Kubernetes component is newer than the cluster specifies. */
+export function findKubernetesDowngrade(
+  { version, components }: KubernetesRolloutSpec,
+  wanted: string,
+): Risk[] {
+  const told = Object.values(components)
+    .flatMap((each) => [each.version, ...Object.values(each.machines)]);
+  const newer = [version, ...told].find((each) => isLowerVersion(wanted, each));
+  return newer === undefined ? [] : [downgrade("Kubernetes", newer, wanted)];
+}

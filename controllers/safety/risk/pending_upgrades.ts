@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The risks of a cluster's unfinished installations, upgrades and downgrades. @module */
+
+import { derived, every, many, one } from "../../../cosi/inputs.ts";
+import type { MachineUpgradeSpec_ImageRisk as StoredRisk } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { talosOf } from "../../../resources/talos/compatibility.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { rememberedTalos } from "../../config/image/earlier_images.ts";
+import { findKubernetesDowngrade, findTalosDowngrade } from "./downgrade.ts";
+import type { LocatedRisk, Risk } from "./risk.ts";
+
+/** A risk as a MachineUpgrade stores it. */
+export function storedRisk(
+  { reason: { code, message }, advice, isCertain, isStrict = false, change }: Risk,
+): Omit<StoredRisk, "$typeName"> {
+  return { code, message, advice, isCertain, isStrict, change };
+}
+
+/** The risks that the upgrade controller has found, because the check may call the image factory. */
+export const PENDING_IMAGE_RISKS = derived(
+  { upgrades: many(MachineUpgrade, LABEL_CLUSTER) },
+  ({ upgrades }): LocatedRisk[] =>
+    upgrades.flatMap(({ metadata, spec }) =>
+      spec.imageRisks.map(({ code, message, ...rest }) => ({
+        risk: { ...rest, reason: { code, message, severity: "actionRequired" } },
+        machines: [metadata.id],
+      }))
+    ),
+);
+
+/** The downgrades that a cluster's versions ask for. */
+export const PENDING_DOWNGRADES = derived({
+  cluster: one(Cluster),
+  upgrades: many(MachineUpgrade, LABEL_CLUSTER),
+  status: one(TalosUpgradeStatus),
+  offers: every(OfferedTalosVersion),
+  rollout: one(KubernetesRollout),
+  bootstrap: one(ClusterBootstrapStatus),
+}, ({ cluster, upgrades, status, offers, rollout, bootstrap }): LocatedRisk[] => {
+  if (cluster === undefined) return [];
+  const { talosVersion: version, kubernetesVersion } = cluster.spec;
+  const offer = offers.find(({ metadata }) => metadata.id === version);
+  const kubernetes = rollout && bootstrap?.spec.bootstrapped
+    ? findKubernetesDowngrade(rollout.spec, kubernetesVersion)
+    : [];
+  return [
+    ...upgrades.flatMap((upgrade) => {
+      const talos = offer ? talosOf(offer) : rememberedTalos(upgrade, version);
+      return findTalosDowngrade(upgrade.spec, { version, talos }, status?.spec)
+        .map((risk) => ({ risk, machines: [upgrade.metadata.id] }));
+    }),
+    ...kubernetes.map((risk) => ({ risk, machines: [] })),
+  ];
+});

@@ -1,0 +1,296 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The controller that grants rollout slots. It alone decides which machines of a set may change
+ * now.
+ *
+ * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus or
+ * its MachineUpgrade. Any new operation that disrupts machines must be added to {@linkcode
+ * memberOf}, and must check that it holds a slot before each call. Only the controller that changes
+ * the machine releases the slot, by its number, so a crash cannot exceed the parallelism.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  first,
+  many,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+} from "../../../cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterRepairStatus,
+  needsSlot,
+  REPAIR_PURPOSE,
+} from "../../../resources/maintenance/cluster_repair_status.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { OTHER_TARGETS } from "../../shared/talos_target.ts";
+import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
+import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
+import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
+import { lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
+import { type EtcdCheck, planSlots } from "./slot_plan.ts";
+import { withYieldedRepair } from "./repair_slot.ts";
+import type { SlotFacts, SlotMember } from "./slot_queue.ts";
+import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
+import type { SlotFields } from "./slot_state.ts";
+import { listConnected } from "../etcd/survey.ts";
+import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { storedCondition } from "../health/condition.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { findWaveChange } from "./wave_change.ts";
+
+const INPUTS = {
+  machines: many(ClusterMachine, LABEL_MACHINE_SET),
+  ...MEMBER_INPUTS,
+  configs: quiet(many(ClusterMachineConfig, LABEL_MACHINE_SET)),
+  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
+  disruptions: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
+  policy: first(every(RiskPolicy)),
+  stored: one(MachineSetSlots),
+  health: HEALTH_SOURCES,
+  peers: OTHER_TARGETS,
+};
+
+export function machineSetSlotsController(
+  ports: HealthPorts & { readonly talos: EtcdPort; readonly clock: Clock },
+): Controller {
+  const { talos, clock } = ports;
+  const gate = createHealthGate(ports);
+  // For each set, a granted slot that may not be stored yet. By the set's next reconciliation the
+  // grant is either stored or lost.
+  const granted = new Map<string, EtcdCheck>();
+  return defineController({
+    name: "rollout.MachineSetSlotsController",
+    primary: MachineSet,
+    inputs: INPUTS,
+    output: MachineSetSlots,
+    gather: async (set, reader, { inputs, signal }) => {
+      granted.delete(set.metadata.id);
+      const facts = await gatherSlotFacts(set, inputs, reader, clock);
+      const yielded = await withYieldedRepair(facts, inputs.repairs, reader);
+      return await withHealth(yielded, inputs, { gate, reader, signal });
+    },
+    plan: (_set, facts) => planSlots(facts),
+    act: ({ metadata: { id, labels } }, question, options) =>
+      withEtcdMutex(talos, labels[LABEL_CLUSTER] ?? "", async () => {
+        const refusal = await checkEtcd(talos, question, options);
+        if (refusal !== undefined) {
+          const { lastNumber, changed = [] } = options.facts.current;
+          return { ...refusal, lastNumber, changed: [...changed] };
+        }
+        granted.set(id, question);
+        markUnavailable(talos, {
+          machine: question.machine,
+          isPending: () => granted.get(id) === question,
+        });
+      }),
+    finalize: ({ metadata }) => Promise.resolve(void granted.delete(metadata.id)),
+  });
+}
+
+async function gatherSlotFacts(
+  set: Resource<typeof MachineSet>,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+  clock: Clock,
+): Promise<SlotFacts> {
+  const { machines, statuses, summaries, stored } = inputs;
+  const maySkip = createSkipRule(inputs);
+  const connected = new Set(
+    summaries.filter(({ metadata }) => LABEL_CONNECTED in metadata.labels)
+      .map(({ metadata }) => metadata.id),
+  );
+  const broken = new Set(
+    summaries.filter(({ spec }) => storedCondition(spec, clock.nowMs()) === "broken")
+      .map(({ metadata }) => metadata.id),
+  );
+  const byId = new Map(statuses.map((status) => [status.metadata.id, status]));
+  const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
+  const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
+  const etcd = await findEtcdPeers(set, inputs, reader);
+  const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
+  const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
+  const rebootFree = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
+  const nodes = new Map(inputs.nodes.map(({ metadata }) => [metadata.id, metadata]));
+  const members = machines.map((machine) =>
+    memberOf(machine, {
+      config: byId.get(machine.metadata.id)?.spec,
+      upgrade: upgrades.get(machine.metadata.id)?.spec,
+      holds: purposes.get(machine.metadata.id),
+    }, {
+      isLeaving: isBeingRemoved(machine.metadata, nodes.get(machine.metadata.id)),
+      isConnected: connected.has(machine.metadata.id),
+      maySkip: etcd === undefined && maySkip(machine.metadata.id),
+    })
+  ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs()))
+    .map((member) => ({
+      ...member,
+      isBroken: broken.has(member.id),
+      isWaiting: waiting.has(member.id),
+      goesFirst: rebootFree.has(member.id),
+    }));
+  return {
+    members: hasWaves(set, inputs.policy)
+      ? withChanges(withConfigVersions(members, inputs), inputs)
+      : hasCanary(set)
+      ? withConfigVersions(members, inputs)
+      : members,
+    hasCanary: hasCanary(set),
+    current: { slots: [], reason: "", ...stored?.spec, lastNumber: lastNumberOf(inputs) },
+    limit: limitOf(set, etcd !== undefined),
+    maxUnavailable: settingsOf(inputs.cluster?.metadata).maxUnavailable,
+    upgradeLimit: upgradeLimitOf(set),
+    etcd,
+    changedMs: stored && instantMs(stored.metadata.updated ?? stored.metadata.created),
+    hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
+    nowMs: clock.nowMs(),
+  };
+}
+
+/**
+ * Decides whether the rollout may continue without a lost worker, whose change may be the cause.
+ * Another worker must be ready with that change, or with the configuration that has replaced it.
+ */
+function createSkipRule(
+  { statuses, summaries, stored }: FactsOf<typeof INPUTS>,
+): (machine: string) => boolean {
+  const idsOf = (resources: readonly { readonly metadata: { readonly id: string } }[]) =>
+    new Set(resources.map(({ metadata }) => metadata.id));
+  const ready = idsOf(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));
+  if (stored?.spec.changed.some(({ machine }) => ready.has(machine))) return () => true;
+  const outdated = idsOf(summaries.filter(({ spec }) => !spec.configUpToDate));
+  const applying = idsOf(statuses.filter(({ spec }) => spec.applyingSha256));
+  return (machine) => ready.size > 0 && outdated.has(machine) && !applying.has(machine);
+}
+
+/** A machine that has moved here still has the numbers that it returned to its former set. */
+function lastNumberOf({ stored, statuses, upgrades }: FactsOf<typeof INPUTS>): bigint {
+  return [...statuses, ...upgrades].reduce(
+    (last, { spec: { returnedSlot = 0n } }) => returnedSlot > last ? returnedSlot : last,
+    stored?.spec.lastNumber ?? 0n,
+  );
+}
+
+/** A machine's config status and upgrade, and the purpose of its slot. */
+interface SlotUsers {
+  readonly config: SlotFields | undefined;
+  readonly upgrade: SlotFields | undefined;
+  readonly holds: string | undefined;
+}
+
+function memberOf(
+  { metadata: { id } }: Resource<typeof ClusterMachine>,
+  { config, upgrade, holds }: SlotUsers,
+  { isConnected, isLeaving, maySkip }: Record<"isConnected" | "isLeaving" | "maySkip", boolean>,
+): SlotMember {
+  const { gate, returnedSlot: returned } = (holds === "upgrade" ? upgrade : config) ?? {};
+  // The upgrade goes first: the configuration may need the new Talos version.
+  const slotRequest = upgrade?.slotRequest || config?.slotRequest || undefined;
+  return {
+    id,
+    slotRequest: isLeaving ? undefined : slotRequest,
+    purpose: upgrade?.slotRequest ? "upgrade" : "",
+    returned,
+    isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && maySkip,
+    isConnected,
+    isLeaving,
+  };
+}
+
+function withConfigVersions(
+  members: readonly SlotMember[],
+  inputs: FactsOf<typeof INPUTS>,
+): SlotMember[] {
+  const desired = new Map(inputs.configs.map(({ metadata }) => [metadata.id, metadata.version]));
+  const applied = new Map(
+    inputs.statuses.filter(({ spec }) => spec.lastConfigError === "" && spec.applyingSha256 === "")
+      .map(({ metadata, spec }) => [metadata.id, spec.clusterMachineConfigVersion]),
+  );
+  const sent = new Map(inputs.statuses.map(({ metadata: { id }, spec }) => [
+    id,
+    Number(spec.applyingSha256 ? desired.get(id) : spec.clusterMachineConfigVersion),
+  ]));
+  const locked = lockedIn(inputs);
+  return members.map((member) => {
+    const configVersion = String(desired.get(member.id) ?? "");
+    const isUpToDate = applied.get(member.id) === configVersion && !locked.has(member.id);
+    return { ...member, configVersion, isUpToDate, sentVersion: sent.get(member.id) ?? 0 };
+  });
+}
+
+function withChanges(members: readonly SlotMember[], inputs: FactsOf<typeof INPUTS>): SlotMember[] {
+  const configs = new Map(inputs.configs.map((config) => [config.metadata.id, config]));
+  const statuses = new Map(inputs.statuses.map((status) => [status.metadata.id, status]));
+  return members.map((member) =>
+    member.purpose ? member : {
+      ...member,
+      findChange: () => findWaveChange(configs.get(member.id), statuses.get(member.id)),
+    }
+  );
+}
+
+/** A repair holds its slot for as long as its case needs one. */
+function withRepair(member: SlotMember, { repairs, stored }: FactsOf<typeof INPUTS>): SlotMember {
+  const open = repairs?.spec.cases.find((each) => each.machine === member.id && needsSlot(each));
+  const slot = stored?.spec.slots.find(({ machine }) => machine === member.id);
+  if (slot?.purpose === REPAIR_PURPOSE) {
+    return { ...member, returned: open === undefined ? slot.number : undefined };
+  }
+  if (open?.step !== "queued" || member.isLeaving) return member;
+  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE };
+}
+
+function withExemption(
+  member: SlotMember,
+  { maintenance }: FactsOf<typeof INPUTS>,
+  nowMs: number,
+): SlotMember {
+  const spec = maintenance?.spec;
+  if (member.purpose === REPAIR_PURPOSE) {
+    return { ...member, isExempt: findRepairHold(spec, nowMs) === undefined };
+  }
+  if (!spec?.pause?.except.includes(member.id)) return member;
+  return { ...member, isExempt: findMachineHold(spec, member.id, nowMs) === undefined };
+}
+
+/** The connected control planes; absent for workers, and before etcd is bootstrapped. */
+async function findEtcdPeers(
+  { metadata }: Resource<typeof MachineSet>,
+  { machines, bootstrap }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<readonly TalosTarget[] | undefined> {
+  if (!isControlPlane(metadata)) return undefined;
+  if (bootstrap?.spec.bootstrapped !== true) return undefined;
+  return await listConnected(machines, reader);
+}
+
+/**
+ * How many machines may be unavailable at once. Control planes have no limit before the bootstrap.
+ */
+export function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
+  if (isControlPlane(metadata)) return hasEtcd ? 1 : Number.POSITIVE_INFINITY;
+  return parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) ?? Number.POSITIVE_INFINITY;
+}

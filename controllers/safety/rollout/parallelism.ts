@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads from a machine set's strategies how many machines may change at once. @module */
+
+import type { Resource } from "../../../cosi/resource.ts";
+import {
+  MachineSetSpec_UpdateStrategy as Strategy,
+  type MachineSetSpec_UpdateStrategyConfig as StrategyConfig,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import type { RiskPolicy } from "../../../resources/risk/risk.ts";
+
+/**
+ * `undefined` means all machines. `maxParallelism` applies even if the strategy is not `Rolling`.
+ */
+export function parallelismOf(
+  strategy: Strategy,
+  config: StrategyConfig | undefined,
+): number | undefined {
+  return config?.rolling?.maxParallelism || (strategy === Strategy.Unset ? undefined : 1);
+}
+
+/** Whether a set of workers has no limit, so that one canary gets a change before all the others. */
+export function hasCanary({ metadata, spec }: Resource<typeof MachineSet>): boolean {
+  return !isControlPlane(metadata) &&
+    parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) === undefined;
+}
+
+/** Whether the changes that need no reboot reach a set in waves. The user's own limit rules them out. */
+export function hasWaves(
+  { metadata, spec }: Resource<typeof MachineSet>,
+  policy: Resource<typeof RiskPolicy> | undefined,
+): boolean {
+  return policy?.spec.rolloutWaves === true && !isControlPlane(metadata) &&
+    !spec.updateStrategyConfig?.rolling?.maxParallelism;
+}
+
+/**
+ * How many machines of a set are upgraded at once: one, unless a worker set has `maxParallelism`.
+ */
+export function upgradeLimitOf({ metadata, spec }: Resource<typeof MachineSet>): number {
+  return isControlPlane(metadata) ? 1 : spec.upgradeStrategyConfig?.rolling?.maxParallelism || 1;
+}

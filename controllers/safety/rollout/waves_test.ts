@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { create } from "@bufbuild/protobuf";
+import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import {
+  type ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { changedSettings } from "../../../talos/config/effects/settings.ts";
+import { candidatesOf, type Regression, type SlotMember } from "./slot_queue.ts";
+import { findWaveChange, waveChangeOf } from "./wave_change.ts";
+import { countWaves, waveLimit } from "./waves.ts";
+
+function changeOf(before: string, after: string) {
+  const configOf = (fields: string) => `version: v1alpha1\nmachine: {${fields}}`;
+  return waveChangeOf(changedSettings(configOf(before), configOf(after)));
+}
+
+Deno.test("waveChangeOf() lets only inert changes grow freely, and no reboot or eviction at all", () => {
+  deepStrictEqual(
+    [
+      "nodeLabels: {a: b}",
+      "nodeLabels: {a: b}, sysctls: {a: b}",
+      "kubelet: {extraArgs: {v: '2'}}",
+      "env: {A: b}",
+      "nodeTaints: {a: 'b:NoExecute'}",
+    ].map((fields) => changeOf("", fields)?.isInert),
+    [true, false, false, undefined, undefined],
+  );
+});
+
+Deno.test("waveChangeOf() gives a new label one key, whatever labels a machine has", () => {
+  const { key } = changeOf("", "nodeLabels: {team: a}") ?? {};
+  strictEqual(changeOf("nodeLabels: {rack: b}", "nodeLabels: {rack: b, team: a}")?.key, key);
+  notStrictEqual(changeOf("", "nodeLabels: {team: b}")?.key, key);
+  strictEqual(changeOf("nodeLabels: {team: a}", "")?.reverts, key);
+});
+
+Deno.test("countWaves() counts waves that double, up to a tenth unless the change is inert", () => {
+  deepStrictEqual([100, 1000].map((size) => countWaves(size, waveLimit(size, true))), [7, 10]);
+  deepStrictEqual([9, 100].map((size) => countWaves(size, waveLimit(size, false))), [9, 13]);
+});
+
+function slotOf(
+  number: number,
+  size: number,
+  afterNumber: number,
+  more: Partial<MachineSlot> = {},
+) {
+  const wave = { change: "label", configVersion: "2", size, afterNumber: BigInt(afterNumber) };
+  const slot = { machine: `w${number}`, number: BigInt(number), wasWell: true, wave };
+  return { ...create(MachineSlotSchema, slot), ...more };
+}
+
+const PASSED = [slotOf(1, 1, 0), slotOf(2, 2, 1), slotOf(3, 2, 1)];
+
+/** How many of 30 workers get a slot. */
+function count(
+  changed: MachineSlot[],
+  slots: MachineSlot[] = [],
+  members: Record<string, Partial<SlotMember>> = {},
+  isInert = true,
+  regressions: Regression[] = [],
+): number {
+  return candidatesOf({
+    members: Array.from({ length: 30 }, (_, at) => `w${at + 1}`).map((id) => {
+      const isUpToDate = changed.some(({ machine }) => machine === id);
+      return {
+        id,
+        slotRequest: isUpToDate ? undefined : SlotRequest.HEALTHY,
+        returned: undefined,
+        isSkipped: false,
+        isConnected: true,
+        isLeaving: false,
+        isUpToDate,
+        configVersion: "2",
+        findChange: () => ({ key: "label", isInert }),
+        ...members[id],
+      };
+    }),
+    current: { slots, changed, reason: "", lastNumber: BigInt(changed.length + slots.length) },
+    regressions,
+    limit: 1,
+    etcd: undefined,
+    nowMs: 0,
+  }).length;
+}
+
+Deno.test("a wave grows only by healthy workers that run the same change", () => {
+  strictEqual(count(PASSED), 4);
+  for (const w1 of [{ isConnected: false }, { isUpToDate: false }, { configVersion: "3" }]) {
+    strictEqual(count(PASSED, [], { w1 }), 3);
+  }
+  strictEqual(count([slotOf(1, 1, 0, { wasWell: false })]), 1);
+  strictEqual(
+    count(PASSED, [], { w4: { findChange: () => ({ key: "other", isInert: true }) } }),
+    1,
+  );
+});
+
+Deno.test("a wave fills up until its first worker has finished", () => {
+  strictEqual(count(PASSED, [slotOf(4, 3, 3)], {}, false), 2);
+  strictEqual(count([...PASSED, slotOf(4, 3, 3)], [slotOf(5, 3, 3)], {}, false), 0);
+  strictEqual(count(PASSED, [slotOf(4, 4, 3, { wave: undefined })]), 0);
+});
+
+Deno.test("the rollout goes on one worker at a time after it has lost one", () => {
+  strictEqual(count(PASSED, [slotOf(4, 4, 3)], { w4: { isSkipped: true } }), 1);
+});
+
+Deno.test("workers that broke after they had passed get a revert at once, but no other change", () => {
+  const findings = [{ check: "node", message: "the Node is not ready" }] as const;
+  const regressions = PASSED.map(({ machine }) => ({ machine, change: "", findings }));
+  const countFor = (reverts: string, isBroken: boolean): number => {
+    const findChange = () => ({ key: "next", reverts, isInert: true });
+    const member = { slotRequest: SlotRequest.UNHEALTHY, isBroken, findChange };
+    return count(PASSED, [], { w1: member, w2: member, w3: member }, true, regressions);
+  };
+  deepStrictEqual([countFor("label", true), countFor("other", true), countFor("label", false)], [
+    3,
+    1,
+    1,
+  ]);
+});
+
+Deno.test("findWaveChange() allows no wave for drift whose settings are partly unknown", () => {
+  const text = "version: v1alpha1\nmachine: {}";
+  const isWave = (isPartial: boolean): boolean => {
+    const config = { metadata: {}, spec: { data: new TextEncoder().encode(text) } };
+    const fields = { redactedCurrentMachineConfig: text, drift: { isPartial } };
+    const status = { spec: create(ClusterMachineConfigStatus.schema, fields) };
+    return findWaveChange(
+      config as Resource<typeof ClusterMachineConfig>,
+      status as Resource<typeof ClusterMachineConfigStatus>,
+    ) !== undefined;
+  };
+  deepStrictEqual([isWave(false), isWave(true)], [true, false]);
+});

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs the tests of a node's pod network.
+ *
+ * After a change, the pods that predate it go first, and no pod is started on the node until they
+ * have passed: a CNI plugin can repair the node, for example by turning IP forwarding on again.
+ *
+ * @module
+ */
+
+import { codeOf } from "../../../base/errors.ts";
+import type { Endpoint, NetworkPod } from "../../../kubernetes/network_probe.ts";
+import type { Attempt } from "../../../kubernetes/probe_program.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
+import { BASELINE_MARK, type NetworkTest, peerPod, testOf } from "./network_tests.ts";
+import { innermost, isUntested, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";
+import type { ProbePorts, ProbeRun } from "./subject.ts";
+
+/** A baseline includes the image's download, and is not repeated after a failure. */
+const LIMITS = {
+  baseline: { startMs: 120_000, attemptSeconds: 15 },
+  result: { startMs: 30_000, attemptSeconds: 5 },
+};
+/** A call that gets no answer is repeated for this long, in ms. */
+const NO_ANSWER_MS = 20_000;
+
+interface Round extends ProbeRun, ProbePorts {
+  readonly cluster: KubernetesTarget;
+  /** The pods on other nodes that are ready. */
+  readonly peerPods: readonly NetworkPod[];
+}
+
+type Test = NetworkTest & { readonly probe: Probe };
+type Endpoints = ReadonlyMap<string, Endpoint>;
+type Outcomes = Map<Probe, Outcome>;
+
+/** The error of each test that a pod has tried, or why it could not try any. */
+interface Answer {
+  readonly errors?: ReadonlyMap<Test, string>;
+  readonly failure?: string;
+  readonly isTransient?: boolean;
+}
+
+/** Runs the due probes, or polls their pods. A probe that must wait for another has no outcome. */
+export async function runNetworkProbes(
+  { talos, kubernetes }: ProbePorts,
+  { due, all }: { readonly due: readonly Probe[]; readonly all: readonly Probe[] },
+  run: ProbeRun,
+): Promise<Outcomes> {
+  const { cluster, node, others, isBaseline } = run;
+  if (cluster === undefined) {
+    return new Map(due.map((probe) => [probe, failed("the cluster has no control plane")]));
+  }
+  const peers = new Set(all.filter((probe) => !isUntested(probe)).map(({ peer }) => peer));
+  const peerPods = [...peers].filter((peer) => others.get(peer)).map(peerPod);
+  const round = { ...run, talos, kubernetes, cluster, peerPods };
+  const { lost = [], first = [], second = [] } = Object.groupBy(
+    due.map((probe) => ({ ...testOf(probe, node.name), probe })),
+    ({ probe: { peer }, from }) =>
+      peer !== "" && !others.get(peer)
+        ? "lost"
+        : isBaseline || from.earlierMark
+        ? "first"
+        : "second",
+  );
+  const outcomes = await runTests(first, round);
+  // The new pods get their own time to start, in the next run.
+  const mayStartPods = first.length === 0 ||
+    run.elapsedMs === 0 && outcomes.values().every(({ result }) => result === Result.PASSED);
+  return new Map([
+    ...lost.map(({ probe }) => [probe, untested(`node ${probe.peer} is not ready`)] as const),
+    ...outcomes,
+    ...mayStartPods ? await runTests(second, round) : [],
+  ]);
+}
+
+function failed(message: string): Outcome {
+  return { result: Result.FAILED, message };
+}
+
+function untested(message: string): Outcome {
+  return { result: Result.UNKNOWN, message, isUntested: true };
+}
+
+function limitsOf({ isBaseline }: Round) {
+  return isBaseline ? LIMITS.baseline : LIMITS.result;
+}
+
+async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes> {
+  if (tests.length === 0) return new Map();
+  let endpoints: Endpoints;
+  try {
+    endpoints = await syncObjects(tests, round);
+  } catch (error) {
+    const message = innermost(messageOf(error, round.signal));
+    // After a change, the health gate judges an API server that does not answer.
+    const mayWait = codeOf(error) === "unavailable" &&
+      (!round.isBaseline || round.elapsedMs < NO_ANSWER_MS);
+    return new Map(tests.map(({ probe }) => [probe, mayWait ? PENDING : failed(message)]));
+  }
+  const blocked = new Map(tests.map((test) => [test, findBlocker(test, endpoints, round)]));
+  // One command in each pod runs all of its tests.
+  if (blocked.values().some((outcome) => outcome === PENDING)) {
+    return new Map(tests.map((test) => [test.probe, blocked.get(test) ?? PENDING]));
+  }
+  const ready = tests.filter((test) => blocked.get(test) === undefined);
+  const answers = await askPods(Map.groupBy(ready, ({ from }) => from.name), endpoints, round);
+  const outcomes = new Map(
+    tests.map((
+      test,
+    ) => [
+      test.probe,
+      blocked.get(test) ?? outcomeOf(test, answers.get(test.from.name) ?? {}, round),
+    ]),
+  );
+  const failures = ready.filter(({ probe }) => outcomes.get(probe)?.result === Result.FAILED);
+  if (round.isBaseline || failures.length === 0) return outcomes;
+  const asked = new Map(
+    round.peerPods.map(({ name }) => [name, failures.filter(({ needs }) => needs)]),
+  );
+  const controls = await askPods(asked, endpoints, round);
+  for (const test of failures) {
+    const { message = "" } = outcomes.get(test.probe) ?? {};
+    const hasRun = answers.get(test.from.name)?.errors !== undefined;
+    if (!await isExplained(test, hasRun, controls, round)) continue;
+    // Evicted DNS servers may return only when this node does.
+    const waitsForNode = round.isDrained && test.needs === "clusterDns" && controls.size === 0;
+    outcomes.set(test.probe, { result: Result.UNKNOWN, message, isUntested: waitsForNode });
+  }
+  return outcomes;
+}
+
+function syncObjects(tests: readonly Test[], round: Round): Promise<Endpoints> {
+  const { kubernetes, cluster, group, node, image, signal } = round;
+  const pods = [...round.peerPods, ...tests.flatMap(({ from, to = from }) => [from, to])];
+  return kubernetes.syncProbeObjects(cluster, {
+    group,
+    image,
+    node: node.name,
+    mark: round.isBaseline ? BASELINE_MARK : round.mark,
+    pods: [...new Map(pods.map((pod) => [pod.name, pod])).values()],
+    services: tests.flatMap(({ through }) => through ?? []),
+  }, { signal });
+}
+
+/** The outcome of a test whose pods or Service are not ready. */
+function findBlocker(
+  { from, to, through }: Test,
+  endpoints: Endpoints,
+  round: Round,
+): Outcome | undefined {
+  const outcomes = [from, to, through].flatMap((object) => {
+    const endpoint = object && endpoints.get(object.name);
+    if (object === undefined || endpoint === undefined || endpoint.kind === "ready") return [];
+    if (endpoint.kind === "pending" && round.elapsedMs < limitsOf(round).startMs) return PENDING;
+    const cause = innermost(endpoint.message).replaceAll(/batuta-probe-[\w-]+/g, "batuta-probe");
+    if (!("node" in object)) return failed(`cannot create a Service: ${cause}`);
+    return object.node === round.node.name
+      ? failed(`a pod does not start on the ${object.isOnHost ? "host" : "pod"} network: ${cause}`)
+      : untested(`a pod does not start on ${object.node}: ${cause}`);
+  });
+  return outcomes.find((outcome) => outcome !== PENDING) ?? outcomes[0];
+}
+
+function attemptOf({ attempt, through, to }: Test, endpoints: Endpoints): Attempt | undefined {
+  const endpoint = endpoints.get((through ?? to)?.name ?? "");
+  return endpoint?.kind === "ready"
+    ? { verb: "transfer", host: endpoint.host, port: endpoint.port }
+    : attempt;
+}
+
+async function askPods(
+  testsByPod: ReadonlyMap<string, readonly Test[]>,
+  endpoints: Endpoints,
+  round: Round,
+): Promise<Map<string, Answer>> {
+  const { kubernetes, cluster, group, signal } = round;
+  const ask = async (pod: string, all: readonly Test[]): Promise<Answer> => {
+    const tests = all.filter((test) => attemptOf(test, endpoints) !== undefined);
+    const attempts = tests.flatMap((test) => attemptOf(test, endpoints) ?? [])
+      .map((attempt) => attempt.verb === "log" ? { ...attempt, host: round.mark } : attempt);
+    const run = { group, pod, attempts, seconds: limitsOf(round).attemptSeconds };
+    try {
+      const errors = await kubernetes.runInProbePod(cluster, run, { signal });
+      return { errors: new Map(tests.map((test, at) => [test, errors[at] ?? ""])) };
+    } catch (error) {
+      return { failure: messageOf(error, signal), isTransient: codeOf(error) === "unavailable" };
+    }
+  };
+  return new Map(
+    await Promise.all(
+      [...testsByPod].map(async ([pod, tests]) => [pod, await ask(pod, tests)] as const),
+    ),
+  );
+}
+
+function outcomeOf(test: Test, { errors, failure, isTransient }: Answer, round: Round): Outcome {
+  if (isTransient && round.elapsedMs < NO_ANSWER_MS) return PENDING;
+  if (failure !== undefined) {
+    return failed(`exec in a pod on ${test.from.node} fails: ${innermost(failure)}`);
+  }
+  const error = errors?.get(test) ?? "";
+  return error === "" ? PASSED : failed(`${test.problem}: ${innermost(error)}`);
+}
+
+/** Whether an outage elsewhere explains a failure. `controls` are the other nodes' answers. */
+async function isExplained(
+  test: Test,
+  hasRun: boolean,
+  controls: ReadonlyMap<string, Answer>,
+  { talos, node, peers: [other], isDrained, signal }: Round,
+): Promise<boolean> {
+  const { peer, target } = test.probe;
+  if (peer !== "" && controls.get(peerPod(peer).name)?.errors === undefined) return true;
+  const needs = hasRun ? test.needs : "controlPlane";
+  // A change of one control plane can break this for all nodes.
+  if (needs === undefined || needs === "controlPlane" && node.isControlPlane) return false;
+  if (needs === "nodeDns") {
+    return other !== undefined &&
+      "" !==
+        await talos.probeDns(other.target, target, { signal }).catch((error) =>
+          messageOf(error, signal)
+        );
+  }
+  if (controls.size === 0) return needs === "clusterDns" && isDrained;
+  return controls.values().every(({ errors }) =>
+    errors === undefined || hasRun && errors.get(test)
+  );
+}

@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists and runs the probes of a machine that need no pod network. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { codeOf } from "../../../base/errors.ts";
+import type { ContainerResult, ProbeContainer } from "../../../kubernetes/probe_pod.ts";
+import { canonicalAddress } from "../../../lang/ip.ts";
+import {
+  type Probe,
+  Probe_Result as Result,
+  ProbeSchema,
+} from "../../../proto/gen/batuta/verification_pb.ts";
+import { type ConfigDocument, configFacts } from "../../../talos/config/documents.ts";
+import type { ProbeKind } from "../../../lang/probe_kinds.ts";
+import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
+import { hasMirror } from "../../../talos/config/site.ts";
+import type { ProbeCalls } from "../../../talos/probes.ts";
+import { hashOf } from "./deferred.ts";
+import { innermost, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";
+import type { ProbeNode, ProbePorts, ProbeRun } from "./subject.ts";
+
+/** What a probe pod has not shown after this time has failed, in ms. */
+const RUN_MS = 45_000;
+const MAX_REGISTRIES = 6;
+/** A repository of each common registry. Most registries deny access to one that does not exist. */
+const PUBLIC_REPOSITORIES = [
+  "registry.k8s.io/pause",
+  "docker.io/library/busybox",
+  "ghcr.io/siderolabs/kubelet",
+  "quay.io/prometheus/busybox",
+];
+const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
+const SANDBOX_IMAGE = /\/pause[:@]/;
+
+/** The probes of some kinds, for a machine with this desired configuration. */
+export async function listProbes(
+  { talos }: ProbePorts,
+  kinds: readonly ProbeKind[],
+  documents: readonly ConfigDocument[],
+  run: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
+): Promise<Probe[]> {
+  const { node, peers } = run;
+  const { sideroLinkApiUrl = "", apiServerPort } = configFacts(documents);
+  const joinHost = URL.parse(sideroLinkApiUrl)?.hostname ?? "";
+  const isName = joinHost !== "" &&
+    canonicalAddress(joinHost.replace(/^\[|\]$/g, "")) === undefined;
+  const pulls = kinds.includes("pull") ? await listPulls(talos, documents, run) : [];
+  const ports = (list: number[], isFromWorker = false) =>
+    peers.some((peer) => peer.isControlPlane !== isFromWorker)
+      ? list.map((port) => ({ target: String(port), isFromWorker }))
+      : [];
+  const targets: Record<ProbeKind, readonly { target?: string; isFromWorker?: boolean }[]> = {
+    dns: [{}, ...isName ? [{ target: joinHost }] : []],
+    time: [{}],
+    container: [{}],
+    network: [],
+    pull: pulls.map((target) => ({ target })),
+    connect: node.isControlPlane
+      ? [
+        ...ports([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
+        ...ports([apiServerPort, TRUSTD_PORT], true),
+      ]
+      : ports([KUBELET_PORT]),
+  };
+  return kinds.flatMap((kind) =>
+    targets[kind].map((fields) => create(ProbeSchema, { kind, ...fields }))
+  );
+}
+
+/**
+ * A mirror with a wrong path answers 404 to everything, so only an image that exists tests it. The
+ * first machine tests the change for the others, which may use registries that it does not.
+ */
+async function listPulls(
+  talos: ProbeCalls,
+  desired: readonly ConfigDocument[],
+  { node, peers, documents, signal }: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
+): Promise<string[]> {
+  const isMirrored = (image: string): boolean =>
+    hasMirror(desired, registryOf(image)) || hasMirror(desired, "*");
+  const [own = [], ...others] = await Promise.all(
+    [node, ...peers].map((each) => listImages(talos, each, signal)),
+  );
+  const { image: kubelet } = settingsOf(documents, "kubelet");
+  const used = [
+    ...onePerRegistry([...own, ...others.flat().filter(isMirrored)]),
+    ...kubelet === "" ? [] : [repositoryOf(kubelet), ...[kubelet].filter(isMirrored)],
+  ];
+  const unused = PUBLIC_REPOSITORIES.filter((each) =>
+    hasMirror(desired, registryOf(each)) && !used.map(registryOf).includes(registryOf(each))
+  );
+  return [...used, ...unused];
+}
+
+function registryOf(image: string): string {
+  return image.replace(/\/.*/, "");
+}
+
+function repositoryOf(image: string): string {
+  return image.replace(/@.*/, "").replace(/:[^:/]*$/, "");
+}
+
+/** By digest, so that a pull cannot move a tag that pods use. The sandbox image is public. */
+function onePerRegistry(images: readonly string[]): string[] {
+  const sorted = images.toSorted((a, b) =>
+    Number(SANDBOX_IMAGE.test(b)) - Number(SANDBOX_IMAGE.test(a))
+  );
+  return [...Map.groupBy(sorted, registryOf).values()]
+    .slice(0, MAX_REGISTRIES).map(([image = ""]) => repositoryOf(image) + /@.*/.exec(image));
+}
+
+/** A machine whose container runtime is down has no images. */
+function listImages(talos: ProbeCalls, { target }: ProbeNode, signal: AbortSignal) {
+  return talos.listPodImages(target, { signal }).catch((error): string[] => {
+    if (signal.aborted || codeOf(error) === undefined) throw error;
+    return [];
+  });
+}
+
+/** Runs probes, or polls their pods. The pods are deleted when no result is pending. */
+export async function runProbes(
+  ports: ProbePorts,
+  probes: readonly Probe[],
+  subject: ProbeRun,
+): Promise<Map<Probe, Outcome>> {
+  const { node, peers, signal } = subject;
+  const sourcesOf = ({ kind, isFromWorker }: Probe): readonly ProbeNode[] =>
+    kind !== "connect" ? [node] : peers.filter((peer) => peer.isControlPlane !== isFromWorker)
+      // Each etcd member must reach a control plane.
+      .slice(0, node.isControlPlane && !isFromWorker ? undefined : 1);
+  const inPods = probes.filter(needsPod);
+  const sources = [...new Set(inPods.flatMap(sourcesOf))];
+  const [direct, byPod] = await Promise.all([
+    Promise.all(
+      probes.filter((probe) => !needsPod(probe)).map(async (probe) =>
+        [probe, await callTalos(ports.talos, probe, subject)] as const
+      ),
+    ),
+    Promise.all(
+      sources.map((source) =>
+        runPod(ports, source, inPods.filter((probe) => sourcesOf(probe).includes(source)), subject)
+      ),
+    ),
+  ]);
+  const outcomes = inPods.map((probe) =>
+    [probe, worstOf(byPod.flatMap((each) => each.get(probe) ?? []))] as const
+  );
+  const isOver = outcomes.every(([, { result }]) => result !== Result.PENDING);
+  // A pod's containers must stay the same until all of them have a result.
+  if (!isOver) return new Map([...direct, ...inPods.map((probe) => [probe, PENDING] as const)]);
+  if (subject.cluster !== undefined) {
+    for (const source of sources) {
+      await ports.kubernetes.deleteProbePod(subject.cluster, podName(node, source), { signal })
+        .catch((error) => messageOf(error, signal));
+    }
+  }
+  return new Map([...direct, ...outcomes]);
+}
+
+/** Talos itself asks for a repository without a tag or digest, such as the kubelet's. */
+function needsPod({ kind, target }: Probe): boolean {
+  return kind === "container" || kind === "connect" ||
+    kind === "pull" && target !== repositoryOf(target);
+}
+
+/** The outcome of a probe from several machines. At least one of them must have run it. */
+function worstOf(outcomes: readonly Outcome[]): Outcome {
+  const [worst] = [Result.FAILED, Result.PENDING, Result.PASSED, Result.UNKNOWN]
+    .flatMap((wanted) => outcomes.filter(({ result }) => result === wanted));
+  if (worst === undefined) return { result: Result.UNKNOWN, message: "no other machine is ready" };
+  return worst.result === Result.UNKNOWN ? { ...worst, result: Result.FAILED } : worst;
+}
+
+async function callTalos(
+  talos: ProbeCalls,
+  probe: Probe,
+  { node: { target }, signal }: ProbeRun,
+): Promise<Outcome> {
+  const call = probe.kind === "dns"
+    ? talos.probeDns(target, probe.target, { signal })
+    : probe.kind === "time"
+    ? talos.probeTime(target, { signal })
+    : talos.probeRegistry(target, probe.target, { signal });
+  const cause = await call.catch((error) => messageOf(error, signal));
+  return cause === "" ? PASSED : { result: Result.FAILED, message: describe(probe, cause) };
+}
+
+async function runPod(
+  { talos, kubernetes }: ProbePorts,
+  source: ProbeNode,
+  probes: readonly Probe[],
+  { node, peers, cluster, group, mark, startedMs, elapsedMs, signal }: ProbeRun,
+): Promise<Map<Probe, Outcome>> {
+  const run = async (): Promise<readonly ContainerResult[] | string> => {
+    if (cluster === undefined || source.name === "") return "the machine has no node";
+    const sandbox = await findSandboxImage(talos, [source, ...peers], signal);
+    if (sandbox === undefined) return "the container runtime lists no sandbox image";
+    const host = source === node
+      ? ""
+      : await kubernetes.readNodeAddress(cluster, node.name, { signal });
+    if (source !== node && host === "") return "the node has no address";
+    const containers = probes.map(({ kind, target }): ProbeContainer =>
+      kind === "pull" ? { image: target, isPulled: true } : {
+        image: sandbox,
+        ...kind === "connect" && { connectsTo: { host, port: Number(target) } },
+      }
+    );
+    const ownMark = hashOf(JSON.stringify([mark, startedMs, containers]));
+    const pod = {
+      name: podName(node, source),
+      group,
+      node: source.name,
+      mark: ownMark,
+      containers,
+    };
+    return await kubernetes.runProbePod(cluster, pod, { signal });
+  };
+  const results = await run().catch((error) => {
+    const message = messageOf(error, signal);
+    // An API server may be restarting.
+    const isTransient = codeOf(error) === "unavailable";
+    return isTransient ? probes.map(() => ({ kind: "pending", message } as const)) : message;
+  });
+  return new Map(probes.map((probe, at) => {
+    const { kind = "pending", message = "" } = typeof results === "string"
+      ? { kind: "failed", message: results }
+      : results[at] ?? {};
+    if (kind === "passed") return [probe, PASSED];
+    const isFinal = kind === "failed" || kind === "unconnected" || elapsedMs >= RUN_MS;
+    // A pod that does not start on another node says nothing about this one.
+    const failure = source !== node && (kind === "pending" || kind === "failed")
+      ? Result.UNKNOWN
+      : Result.FAILED;
+    const cause = source === node ? message : `${message} (from ${source.name})`;
+    return [probe, { result: isFinal ? failure : Result.PENDING, message: describe(probe, cause) }];
+  }));
+}
+
+/** A node that has run no pod yet pulls the sandbox image for the first one, so a peer names it. */
+async function findSandboxImage(
+  talos: ProbeCalls,
+  nodes: readonly ProbeNode[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (const node of nodes) {
+    const image = (await listImages(talos, node, signal)).find((each) => SANDBOX_IMAGE.test(each));
+    if (image !== undefined) return image.replace(/(:[^:/]*)@.*/, "$1");
+  }
+  return undefined;
+}
+
+function podName(node: ProbeNode, source: ProbeNode): string {
+  return `batuta-probe-${hashOf(`${node.target.machineId} ${source.target.machineId}`)}`;
+}
+
+function describe({ kind, target }: Probe, cause: string): string {
+  const subject = {
+    dns: target === "" ? "no resolver answers" : `cannot resolve ${target}`,
+    time: "no time server answers",
+    container: "a new container does not start",
+    pull: `cannot pull ${repositoryOf(target)}`,
+    connect: `port ${target}`,
+  }[kind];
+  return `${subject}: ${innermost(cause)}`;
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the stored results of probes mean. @module */
+
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
+
+/** The result of one run of a probe. */
+export interface Outcome {
+  /** `UNKNOWN`: something other than the machine explains the failure. */
+  readonly result: Result;
+  readonly message: string;
+  /** The probe has lost its other node, so it cannot run again. */
+  readonly isUntested?: boolean;
+}
+
+export const PENDING: Outcome = { result: Result.PENDING, message: "" };
+export const PASSED: Outcome = { result: Result.PASSED, message: "" };
+
+const MAX_CAUSE_LENGTH = 220;
+
+/** Whether a probe has yet to run before the change. */
+export function lacksBaseline({ baseline }: Probe): boolean {
+  return baseline === Result.PENDING;
+}
+
+/** Whether a probe says nothing about the change. */
+export function isUntested({ baseline }: Probe): boolean {
+  return baseline === Result.FAILED;
+}
+
+/** Whether a probe must run, or run again, after the change. */
+export function isOpen({ baseline, result }: Probe): boolean {
+  return baseline === Result.PASSED
+    ? result !== Result.PASSED
+    : baseline !== Result.FAILED && result === Result.PENDING;
+}
+
+/** Whether a change has broken a probe. The message stays until the probe runs again. */
+export function hasFailed({ baseline, result, message }: Probe): boolean {
+  return baseline === Result.PASSED && result !== Result.UNKNOWN && message !== "";
+}
+
+/** The probe, due again after a further change. */
+export function reopen(probe: Probe): Probe {
+  const isExplained = probe.result === Result.UNKNOWN && !isUntested(probe);
+  return { ...probe, result: Result.PENDING, message: isExplained ? "" : probe.message };
+}
+
+/** A cluster that wants no test of new containers gets no pods on its pod network either. */
+export function isSkipped(kind: string, skipped: readonly string[] = []): boolean {
+  return skipped.includes(kind) || kind === "network" && skipped.includes("container");
+}
+
+/** `network` stands for all probes on the pod network, also those of other kinds. */
+export function withoutSkipped(probes: readonly Probe[], skipped: readonly string[] = []): Probe[] {
+  return probes.filter(({ kind, test }) =>
+    !skipped.includes(kind) && !(test !== "" && isSkipped("network", skipped))
+  );
+}
+
+/** The first probe that has failed in its last run; empty if there is none. */
+export function describeFailure(probes: readonly Probe[]): string {
+  const failed = probes.filter(isOpen).find(({ result }) => result === Result.FAILED);
+  return failed === undefined ? "" : `probe "${failed.kind}": ${failed.message}`;
+}
+
+/** Why the probes have not passed yet. */
+export function describeOpen(probes: readonly Probe[]): string {
+  const unknown = probes.filter(isOpen).find(({ result }) => result === Result.UNKNOWN);
+  return describeFailure(probes) ||
+    (unknown
+      ? `the probes wait for an outage elsewhere to end: ${unknown.message}`
+      : "the probes are running");
+}
+
+/** The kubelet and containerd wrap an error many times, so the end of a long text has the cause. */
+export function innermost(error: string): string {
+  // Each attempt has a new sandbox ID, which would make the same failure look like a new one.
+  const cause = error.replaceAll(/\b[0-9a-f]{64}\b/g, "...")
+    // The URL of a failed `exec` has the whole program.
+    .replaceAll(/\?command=[^"\s]*/g, "");
+  if (cause.length <= MAX_CAUSE_LENGTH) return cause;
+  return cause.slice(-MAX_CAUSE_LENGTH).replace(/^.{0,120}?: /s, "");
+}
+
+/** The text of a failed call. Rethrows a cancellation and a programming error. */
+export function messageOf(error: unknown, signal: AbortSignal): string {
+  if (signal.aborted || codeOf(error) === undefined) throw error;
+  return formatError(error);
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds what the probes need to know about a machine and its cluster. @module */
+
+import { group, lookup, type ReaderOf, unread } from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { NetworkProbeCalls } from "../../../kubernetes/network_probe.ts";
+import type { ProbePodCalls } from "../../../kubernetes/probe_pod.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  type ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_NODE_NAME,
+} from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import type { ConfigDocument } from "../../../talos/config/documents.ts";
+import { settingsOf as componentOf } from "../../../talos/config/kubernetes_components.ts";
+import type { ProbeCalls } from "../../../talos/probes.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import {
+  findKubernetesTarget,
+  KUBERNETES_TARGET_INPUTS,
+  ownApiServer,
+} from "../../shared/kubernetes_target.ts";
+import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
+import { runningDocuments } from "./deferred.ts";
+
+/** The calls of the probes. */
+export interface ProbePorts {
+  readonly talos: ProbeCalls;
+  readonly kubernetes: ProbePodCalls & NetworkProbeCalls;
+}
+
+/** A machine that can run a probe pod. */
+export interface ProbeNode {
+  readonly name: string;
+  readonly target: TalosTarget;
+  readonly isControlPlane: boolean;
+}
+
+/** The machine under test. */
+export interface ProbeSubject {
+  readonly node: ProbeNode;
+  /** Some ready machines of each role. Those that are not being changed come first. */
+  readonly peers: readonly ProbeNode[];
+  /** The names of all other nodes, and whether each is ready. */
+  readonly others: ReadonlyMap<string, boolean>;
+  readonly cluster: KubernetesTarget | undefined;
+  /** The redacted configuration that the machine runs. */
+  readonly documents: readonly ConfigDocument[];
+  /** The image of the pods on the pod network. */
+  readonly image: string;
+  /** The server has drained the node, and the evicted pods may have no other place. */
+  readonly isDrained: boolean;
+}
+
+/** One run of a machine's probes, which takes several calls. */
+export interface ProbeRun extends ProbeSubject {
+  /** Identifies the machine's pods and Services. */
+  readonly group: string;
+  /** Identifies the configuration and the boot that are tested. */
+  readonly mark: string;
+  readonly isBaseline: boolean;
+  readonly startedMs: number;
+  readonly elapsedMs: number;
+  readonly signal: AbortSignal;
+}
+
+const INPUTS = {
+  found: lookup(Cluster, ClusterMachineStatus, ClusterMachineConfigStatus, MachineDisruption),
+  peers: OTHER_TARGETS,
+  ...KUBERNETES_TARGET_INPUTS,
+};
+
+/** The input of a controller that calls {@linkcode findSubject}. */
+export const SUBJECT_SOURCES = unread(group(INPUTS));
+
+type Reader = ReaderOf<typeof INPUTS>;
+type Status = Resource<typeof ClusterMachineStatus>;
+
+const PEERS_PER_ROLE = 4;
+
+/** Absent for a machine that has left its cluster. */
+export async function findSubject(
+  { metadata: { id, labels } }: Pick<Resource<typeof ClusterMachine>, "metadata">,
+  reader: Reader,
+): Promise<ProbeSubject | undefined> {
+  const name = labels[LABEL_CLUSTER] ?? "";
+  const statuses = await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: name } });
+  const own = statuses.find(({ metadata }) => metadata.id === id);
+  const node = await findNode(id, { ...labels, ...own?.metadata.labels }, reader);
+  if (node === undefined) return undefined;
+  const others = statuses.filter((each) => each !== own && nameOf(each) !== "");
+  const documents = runningDocuments(await reader.find(ClusterMachineConfigStatus, id));
+  const cluster = await findKubernetesTarget(name, reader);
+  return {
+    node,
+    peers: await findPeers(others, reader),
+    others: new Map(others.map((each) => [nameOf(each), each.spec.ready])),
+    // The probes of a control plane test its own API server.
+    cluster: cluster && {
+      ...cluster,
+      endpoints: [
+        ...new Set([...ownApiServer(cluster, node.target.address).endpoints, ...cluster.endpoints]),
+      ],
+    },
+    documents,
+    image: settingsOf((await reader.find(Cluster, name))?.metadata).probeImage ??
+      componentOf(documents, "kubelet").image,
+    isDrained: (await reader.find(MachineDisruption, id))?.spec.isDrained === true,
+  };
+}
+
+function nameOf({ metadata }: Status): string {
+  return metadata.labels[LABEL_NODE_NAME] ?? "";
+}
+
+async function findNode(
+  id: string,
+  labels: Readonly<Record<string, string>>,
+  reader: Reader,
+): Promise<ProbeNode | undefined> {
+  const machine = await reader.find(Machine, id);
+  return machine && {
+    name: labels[LABEL_NODE_NAME] ?? "",
+    target: await findTarget(machine, reader),
+    isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
+  };
+}
+
+/** A machine that is being changed may go down, and a new pod on it can hide its own fault. */
+async function findPeers(others: readonly Status[], reader: Reader): Promise<ProbeNode[]> {
+  const byRole = Map.groupBy(
+    others.filter(({ spec }) => spec.ready),
+    ({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels,
+  );
+  const idle: ProbeNode[] = [];
+  const busy: ProbeNode[] = [];
+  for (let at = 0; at < PEERS_PER_ROLE; at++) {
+    for (
+      const { metadata: { id, labels } } of [...byRole.values()].flatMap((all) => all[at] ?? [])
+    ) {
+      const node = await findNode(id, labels, reader);
+      const isBusy = (await reader.find(ClusterMachineConfigStatus, id))?.spec.gate ||
+        await reader.find(MachineDisruption, id);
+      if (node !== undefined) (isBusy ? busy : idle).push(node);
+    }
+  }
+  return [...idle, ...busy];
+}
