@@ -12,11 +12,11 @@
  * @module
  */
 
-import type { Clock } from "../base/clock.ts";
-import type { Logger } from "../base/log.ts";
-import { backoffMs } from "../base/retry.ts";
-import type { StreamListener } from "../rpc/stream/stream.ts";
-import { pipeBoth } from "../rpc/stream/pipe.ts";
+import type { Clock } from "../lib/base/clock.ts";
+import type { Logger } from "../lib/base/log.ts";
+import { backoffMs } from "../lib/base/retry.ts";
+import type { StreamListener } from "../lib/rpc/stream/stream.ts";
+import { pipeBoth } from "../lib/rpc/stream/pipe.ts";
 import {
   type UpstreamCheck,
   type UpstreamDialer,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { systemClock } from "../base/clock.ts";
-import { silentLogger } from "../base/log.ts";
-import type { ByteStream, StreamListener } from "../rpc/stream/stream.ts";
-import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
+import { systemClock } from "../lib/base/clock.ts";
+import { silentLogger } from "../lib/base/log.ts";
+import type { ByteStream, StreamListener } from "../lib/rpc/stream/stream.ts";
+import { dialTcp, listenTcp } from "../lib/rpc/stream/tcp.ts";
 import { type BalancerNet, type Balancers, createBalancers } from "./balancer.ts";
 import type { UpstreamCheck } from "./upstreams.ts";
 

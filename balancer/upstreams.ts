@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { Clock } from "../base/clock.ts";
-import { formatError } from "../base/errors.ts";
-import { readHostPort } from "../lang/host_port.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
+import type { Clock } from "../lib/base/clock.ts";
+import { formatError } from "../lib/base/errors.ts";
+import { readHostPort } from "../lib/lang/host_port.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 
 /** Opens streams to upstreams. */
 export interface UpstreamDialer {

@@ -2,8 +2,8 @@
 
 /** Tells whether a load balancer has clients. @module */
 
-import type { Clock } from "../base/clock.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
+import type { Clock } from "../lib/base/clock.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 
 /** A balancer is unused this long after its start or its last client. */
 const UNUSED_AFTER_MS = 60_000;

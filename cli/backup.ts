@@ -3,7 +3,7 @@
 /** `batuta backup`: verifies and decrypts etcd backup files without a server. @module */
 
 import { Command } from "commander";
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 
 interface OpenOptions {
   readonly identity: string;
@@ -51,7 +51,7 @@ async function open(path: string, { identity, output }: OpenOptions): Promise<vo
       `"${identity}" has no line that begins with AGE-SECRET-KEY-: --identity must be a file with a private age recovery key`,
     );
   }
-  const { unpackBackup } = await import("../backups/unpack.ts");
+  const { unpackBackup } = await import("../adapters/backups/unpack.ts");
   const { cluster, createdMs, versions } = await unpackBackup(path, identities, output);
   console.log(
     `The backup is intact: cluster ${JSON.stringify(cluster)} as of ${

@@ -2,7 +2,7 @@
 
 /** Reads and validates the server's configuration file for the subcommands that need it. @module */
 
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import { readText } from "./input_file.ts";
 import { usageError } from "./usage.ts";

@@ -3,7 +3,7 @@
 /** `batuta configure`: sets keys in the server's configuration file. @module */
 
 import { Command } from "commander";
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
 import { setConfigKeys } from "./config_edit.ts";
 import { readText } from "./input_file.ts";
 import { followLinks, replacePrivateFile } from "./replace_file.ts";

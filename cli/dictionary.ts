@@ -7,7 +7,7 @@
  */
 
 import { Command } from "commander";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { readConfig } from "./config_file.ts";
 import { usageError } from "./usage.ts";
 

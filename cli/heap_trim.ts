@@ -10,8 +10,8 @@
  */
 
 import { setInterval } from "node:timers";
-import { openCLibrary } from "../base/c_library.ts";
-import { codeOf } from "../base/errors.ts";
+import { openCLibrary } from "../lib/base/c_library.ts";
+import { codeOf } from "../lib/base/errors.ts";
 
 const TRIM_INTERVAL_MS = 20_000;
 

@@ -7,9 +7,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../base/errors.ts";
-import { decodeText } from "../lang/text_encoding.ts";
-import { MAX_YAML_BYTES } from "../lang/yaml/expansion.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { decodeText } from "../lib/lang/text_encoding.ts";
+import { MAX_YAML_BYTES } from "../lib/lang/yaml/expansion.ts";
 import { usageError } from "./usage.ts";
 
 /** Whether a path names standard input. Deno opens the device files only with all permissions. */

@@ -7,8 +7,8 @@
  */
 
 import { Command } from "commander";
-import { CodedError } from "../base/errors.ts";
-import type { RotationKeys } from "../cosi/store/rotate_key.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import type { RotationKeys } from "../lib/cosi/store/rotate_key.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import { readConfig } from "./config_file.ts";
 import { keepPermissions, permissionsToRotate } from "./permissions.ts";
@@ -70,7 +70,7 @@ async function rotate({ config: path, fromUnencrypted }: RotateOptions): Promise
   const config = await readConfig(path);
   keepPermissions(permissionsToRotate(config));
   const { state } = config;
-  const { rotateKey } = await import("../cosi/store/rotate_key.ts");
+  const { rotateKey } = await import("../lib/cosi/store/rotate_key.ts");
   const keys = await readKeys(state, fromUnencrypted ?? false);
   const { storeTargetOf } = await import("../server/config/store_target.ts");
   const count = await rotateKey(storeTargetOf(state, "rotate the state encryption key"), keys);

@@ -8,7 +8,13 @@
  * @module
  */
 
-import { BUNDLES, type Bundles, openArchive, runBundle, WHOLE_PROGRAM } from "../base/bundles.ts";
+import {
+  BUNDLES,
+  type Bundles,
+  openArchive,
+  runBundle,
+  WHOLE_PROGRAM,
+} from "../lib/base/bundles.ts";
 import { roleOf } from "./roles.ts";
 
 /**

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { escapeControls } from "../base/control_characters.ts";
+import { escapeControls } from "../lib/base/control_characters.ts";
 
 const encoder = new TextEncoder();
 

@@ -7,7 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { openCLibrary } from "../base/c_library.ts";
+import { openCLibrary } from "../lib/base/c_library.ts";
 
 const SYMBOLS = {
   open: { parameters: ["buffer", "i32"], result: "i32" },

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import { commandWords } from "./leading_options.ts";
 

@@ -8,7 +8,7 @@
  */
 
 import { basename, dirname, join } from "node:path";
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import { HOST, isFileBusy } from "./platform.ts";
 
 const RETRY_MS = 25;

@@ -8,8 +8,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { openCLibrary } from "../base/c_library.ts";
-import { codeOf } from "../base/errors.ts";
+import { openCLibrary } from "../lib/base/c_library.ts";
+import { codeOf } from "../lib/base/errors.ts";
 import { readOwnProcess } from "./own_process.ts";
 
 const SYMBOLS = {

@@ -2,7 +2,7 @@
 
 /** Maps the name of the program's file and its arguments to the bundle that runs them. @module */
 
-import { WHOLE_PROGRAM } from "../base/bundles.ts";
+import { WHOLE_PROGRAM } from "../lib/base/bundles.ts";
 
 /** If the program is started through a link with one of these names, it runs that subcommand. */
 export const LINK_NAMES = ["batutactl", "keeper", "soul", "soulctl", "soul-lint"];

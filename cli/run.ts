@@ -8,7 +8,7 @@
  */
 
 import { Command, CommanderError } from "commander";
-import { formatError } from "../base/errors.ts";
+import { formatError } from "../lib/base/errors.ts";
 import {
   commandWords,
   expandVersion,

@@ -2,7 +2,7 @@
 
 /** Reads S3 credentials from the environment, so that they stay out of the command line. @module */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 
 /** The values of the variables that the AWS tools use. */
 export function readS3Credentials(): Record<

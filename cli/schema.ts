@@ -3,7 +3,7 @@
 /** `batuta schema`: prints the JSON Schemas that editors use to complete and check files. @module */
 
 import { Argument, Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
-import { schemaDocument } from "../lang/json_schema.ts";
+import { schemaDocument } from "../lib/lang/json_schema.ts";
 import { writeOutput } from "./output_write.ts";
 
 /** The files that have a schema. */
@@ -12,7 +12,10 @@ export const SCHEMA_NAMES = ["template", "server"] as const;
 /** The text of a schema. It comes from the declarations that also parse the file. */
 export async function renderSchema(name: (typeof SCHEMA_NAMES)[number]): Promise<string> {
   const schema = name === "template"
-    ? schemaDocument("Cluster template", (await import("../templates/parse.ts")).templateSchema())
+    ? schemaDocument(
+      "Cluster template",
+      (await import("../resources/templates/parse.ts")).templateSchema(),
+    )
     : schemaDocument(
       "Batuta server configuration",
       (await import("../server/config/document.ts")).DOCUMENT.jsonSchema(),

@@ -5,8 +5,8 @@
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
-import { missingEnvironment, SERVER_ENVIRONMENT } from "../base/environment.ts";
-import { CodedError } from "../base/errors.ts";
+import { missingEnvironment, SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import type { ServerPermissions } from "../server/config/permissions.ts";
 import { readConfigDocument } from "./config_file.ts";
@@ -71,7 +71,7 @@ async function serve(options: ServeOptions): Promise<number> {
   const ui = config.ui.enabled
     ? (await import("../server/ui/builder.ts")).openUiSource(uiDir)
     : undefined;
-  const log = (await import("../base/log.ts")).createLogger({ level: config.log.level });
+  const log = (await import("../lib/base/log.ts")).createLogger({ level: config.log.level });
   const missing = missingEnvironment();
   if (missing !== "") {
     log.warn("recommended runtime settings are missing; expect higher latency and memory use", {
@@ -97,7 +97,7 @@ function runsServer({ checkConfig, printPermissions }: ServeOptions): boolean {
 
 async function permissionsOnThisHost(config: Config): Promise<ServerPermissions> {
   const { serverPermissionsOf } = await import("../server/config/permissions.ts");
-  const { realPathOf } = await import("../cosi/store/real_path.ts");
+  const { realPathOf } = await import("../lib/cosi/store/real_path.ts");
   const sources = fileURLToPath(new URL("..", import.meta.url));
   return serverPermissionsOf(config, {
     credentialsDirectory: Deno.env.get("CREDENTIALS_DIRECTORY"),

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { formatError } from "../base/errors.ts";
-import type { Logger } from "../base/log.ts";
-import { startWorker } from "../base/worker.ts";
+import { formatError } from "../lib/base/errors.ts";
+import type { Logger } from "../lib/base/log.ts";
+import { startWorker } from "../lib/base/worker.ts";
 import { RUNTIME_VARIABLES, type ServerPermissions } from "../server/config/permissions.ts";
 import type { UiSource } from "../server/ui/files.ts";
 

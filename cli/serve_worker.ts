@@ -7,9 +7,12 @@
  * @module
  */
 
-import { replaceProcessEnvironment, resetEventIntervalForWorkers } from "../base/environment.ts";
-import { createLogger } from "../base/log.ts";
-import { prestartWorker, WORKER_READY } from "../base/worker.ts";
+import {
+  replaceProcessEnvironment,
+  resetEventIntervalForWorkers,
+} from "../lib/base/environment.ts";
+import { createLogger } from "../lib/base/log.ts";
+import { prestartWorker, WORKER_READY } from "../lib/base/worker.ts";
 import { parseConfig } from "../server/config/parse_config.ts";
 import type { UiSource } from "../server/ui/files.ts";
 import { sanitizeConsole } from "./output_write.ts";
@@ -47,7 +50,7 @@ async function serve(
     prestartWorker("tunnel", new URL("../server/proxy/tunnel_worker.ts", import.meta.url));
   }
   if (config.state.kind === "sqlite") {
-    prestartWorker("sqlite", new URL("../cosi/store/sqlite/worker.ts", import.meta.url));
+    prestartWorker("sqlite", new URL("../lib/cosi/store/sqlite/worker.ts", import.meta.url));
   }
   const log = createLogger({ level: config.log.level });
   const { startServer } = await import("../server/serve.ts");

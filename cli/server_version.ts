@@ -8,7 +8,7 @@
  */
 
 import type { Command } from "commander";
-import { SOURCE_URL } from "../base/version.ts";
+import { SOURCE_URL } from "../lib/base/version.ts";
 import { versionCommand } from "./version.ts";
 
 /** The command `version`, with the option `--config`. */

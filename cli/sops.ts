@@ -3,9 +3,9 @@
 /** Decrypts SOPS files with the age keys of the user, which are where `sops` looks for them. @module */
 
 import { existsSync } from "node:fs";
-import { CodedError, formatError } from "../base/errors.ts";
-import { isSops } from "../lang/sops/detect.ts";
-import { binaryContentOf, type SopsFile, writeSops } from "../lang/sops/file.ts";
+import { CodedError, formatError } from "../lib/base/errors.ts";
+import { isSops } from "../lib/lang/sops/detect.ts";
+import { binaryContentOf, type SopsFile, writeSops } from "../lib/lang/sops/file.ts";
 import { readText } from "./input_file.ts";
 import { HOST, inConfigFolder } from "./platform.ts";
 
@@ -18,7 +18,7 @@ function readKeys(): string {
 
 /** Decrypts the text of a SOPS file. */
 export async function decryptWithUserKeys(text: string): Promise<SopsFile> {
-  const { decryptSops } = await import("../lang/sops/decrypt.ts");
+  const { decryptSops } = await import("../lib/lang/sops/decrypt.ts");
   return await decryptSops(text, {
     read: readKeys,
     advice: "set SOPS_AGE_KEY_FILE or SOPS_AGE_KEY",

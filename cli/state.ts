@@ -7,7 +7,7 @@
  */
 
 import { Command, Option } from "commander";
-import { VERSION } from "../base/version.ts";
+import { VERSION } from "../lib/base/version.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import { readConfig } from "./config_file.ts";
 import { filesOf, readKeys } from "./state_files.ts";
@@ -82,7 +82,7 @@ async function showChanges({ config: path }: StateOptions): Promise<void> {
 async function readCopy(config: Config): Promise<number> {
   const { kind, path } = await filesOf(config, "read");
   const { keys, note } = await readKeys(config.state);
-  const { backUp } = await import("../cosi/store/backup/back_up.ts");
+  const { backUp } = await import("../lib/cosi/store/backup/back_up.ts");
   const folder = await Deno.makeTempDir();
   try {
     const { resources, stateFormat = 1 } = await backUp({
@@ -102,7 +102,7 @@ async function backUpState(directory: string, { config: path }: StateOptions): P
   const config = await readConfig(path);
   const files = await filesOf(config, "back up");
   const { keys, note } = await readKeys(config.state);
-  const { backUp } = await import("../cosi/store/backup/back_up.ts");
+  const { backUp } = await import("../lib/cosi/store/backup/back_up.ts");
   const { resources, state, machineStore, auditLog, caKey } = await backUp({
     files,
     keys,

@@ -2,10 +2,10 @@
 
 /** The files and keys of a server's state, for the subcommands of `batuta state`. @module */
 
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
-import { shellWord } from "../base/shell.ts";
-import type { StateFiles } from "../cosi/store/backup/back_up.ts";
-import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
+import { shellWord } from "../lib/base/shell.ts";
+import type { StateFiles } from "../lib/cosi/store/backup/back_up.ts";
+import type { KeyAccess } from "../lib/cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
 
 /**

@@ -4,10 +4,10 @@
 
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import type { DecryptionKey } from "../backups/format.ts";
-import { CodedError } from "../base/errors.ts";
-import type { StateFiles } from "../cosi/store/backup/back_up.ts";
-import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
+import type { DecryptionKey } from "../adapters/backups/format.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import type { StateFiles } from "../lib/cosi/store/backup/back_up.ts";
+import type { KeyAccess } from "../lib/cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import type { OpenedBackup } from "../server/restore/backup_source.ts";
 import type { Destination } from "../server/restore/restore_files.ts";
@@ -170,7 +170,7 @@ async function restoreDirectory(directory: string, config: Config): Promise<void
 }
 
 async function replaceState(files: StateFiles, keys: KeyAccess, directory: string, note: string) {
-  const { restore } = await import("../cosi/store/backup/restore.ts");
+  const { restore } = await import("../lib/cosi/store/backup/restore.ts");
   const advice = await compareAccess(files, keys, directory);
   const notes = advice.revocations.map((each) => JSON.stringify(each));
   const { manifest, kept } = await restore({ files, keys, directory, notes });
@@ -203,8 +203,8 @@ const UNDONE = [
 ];
 
 async function compareAccess({ kind, path }: StateFiles, keys: KeyAccess, directory: string) {
-  const { readManifest } = await import("../cosi/store/backup/manifest.ts");
-  const { readStateCopy } = await import("../cosi/store/backup/read_copy.ts");
+  const { readManifest } = await import("../lib/cosi/store/backup/manifest.ts");
+  const { readStateCopy } = await import("../lib/cosi/store/backup/read_copy.ts");
   const { findAccessChanges } = await import("../server/restore/revocations.ts");
   const reader = (path: string): StateReader => (visit) =>
     keys === "unavailable"

@@ -3,8 +3,8 @@
 /** The controlling terminal on Linux and macOS, through the C library. @module */
 
 import { fstatSync } from "node:fs";
-import { openCLibrary } from "../base/c_library.ts";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { openCLibrary } from "../lib/base/c_library.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { cLibraryOf, HOST } from "./platform.ts";
 import type { TerminalAccess } from "./terminal_access.ts";
 

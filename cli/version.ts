@@ -3,7 +3,7 @@
 /** The command `version`: prints the versions of Batuta and Deno, and the source URL. @module */
 
 import { Command } from "commander";
-import { SOURCE_URL, VERSION } from "../base/version.ts";
+import { SOURCE_URL, VERSION } from "../lib/base/version.ts";
 
 /** The command `version`. `readSourceUrl` receives the options that the caller has added. */
 export function versionCommand<Options>(

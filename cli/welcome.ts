@@ -3,7 +3,7 @@
 /** The start-up messages of a server: the URL of the web interface, and how to log in. @module */
 
 import { loginArguments } from "../access/sign_in/ca_fingerprint.ts";
-import type { Secret } from "../base/redact.ts";
+import type { Secret } from "../lib/base/redact.ts";
 
 /** Login instructions. Print them to standard output, not the log, because the link is a secret. */
 export function describeLogin(

@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { Clock } from "../base/clock.ts";
-import type { Controller } from "../cosi/controller.ts";
-import type { Resource } from "../cosi/resource.ts";
-import type { KubernetesApi } from "../kubernetes/api.ts";
+import type { Clock } from "../lib/base/clock.ts";
+import type { Controller } from "../lib/cosi/controller.ts";
+import type { Resource } from "../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../adapters/kubernetes/api.ts";
 import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";

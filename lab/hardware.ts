@@ -3,7 +3,7 @@
 /** Generates the hardware of emulated machines. The same seed gives the same hardware. @module */
 
 import { createHash } from "node:crypto";
-import { type MachineId, parseMachineId } from "../base/ids.ts";
+import { type MachineId, parseMachineId } from "../lib/base/ids.ts";
 
 /** One disk of a machine. */
 export interface DiskHardware {

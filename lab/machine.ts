@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { serveApid } from "./api/apid.ts";
 import { type Boot, type BootEnd, createBoot, endBoot, type MachineStage } from "./boot/boot.ts";
 import { type ApiHang, clusterIdOf, type ServiceState } from "./boot/boot.ts";
@@ -26,8 +26,8 @@ import { selectBootDevice } from "./boot/network_boot.ts";
 import { requestReboot } from "./boot/power.ts";
 import { runSequences } from "./boot/sequences.ts";
 import { setService, unmetConditions } from "./boot/status.ts";
-import type { HostPort } from "../lang/host_port.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
+import type { HostPort } from "../lib/lang/host_port.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 
 /** The observable status of a machine. */
 export interface MachineView {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { silentLogger } from "../base/log.ts";
+import { silentLogger } from "../lib/base/log.ts";
 import { SERVER_ADDRESS } from "../link/addresses.ts";
 import { State } from "../proto/gen/cosi/resource_pb.ts";
 import {
@@ -9,10 +9,10 @@ import {
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
 import { SecurityService } from "../proto/gen/talos/security_pb.ts";
-import { createClient } from "../rpc/client.ts";
-import { createRpcServer } from "../rpc/server.ts";
-import { implementService } from "../rpc/grpc/service.ts";
-import { wrapTlsClient, wrapTlsServer } from "../rpc/stream/tls.ts";
+import { createClient } from "../lib/rpc/client.ts";
+import { createRpcServer } from "../lib/rpc/server.ts";
+import { implementService } from "../lib/rpc/grpc/service.ts";
+import { wrapTlsClient, wrapTlsServer } from "../lib/rpc/stream/tls.ts";
 import {
   issueMachineServerCertificate,
   signMachineServerRequest,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { ClusterService } from "../proto/gen/talos/cluster_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import { createTestCluster } from "./testing_cluster.ts";
 import { isHealthy, withControlPlanes } from "./testing_control_plane.ts";
 

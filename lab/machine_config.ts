@@ -10,7 +10,7 @@ import {
   trustedKubernetesCas,
 } from "../talos/config/documents.ts";
 import { MAIN_KIND } from "../talos/config/schema/schema.ts";
-import { readHostPort } from "../lang/host_port.ts";
+import { readHostPort } from "../lib/lang/host_port.ts";
 import { parseJoinUrl, parseLogUrl, type ServerAddresses } from "./boot/kernel_args.ts";
 
 /** A configuration and the fields parsed from it. */

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Clock } from "../base/clock.ts";
-import type { Logger } from "../base/log.ts";
+import type { Clock } from "../lib/base/clock.ts";
+import type { Logger } from "../lib/base/log.ts";
 import type { bindUdp } from "../link/udp/udp.ts";
 import type { SystemDisk } from "./disk.ts";
 import type { KeyPair } from "../link/wireguard/keys.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import { type TestControlPlane, withControlPlanes } from "./testing_control_plane.ts";
 import { encode } from "./testing_machine.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { type Clock, systemClock } from "../base/clock.ts";
+import { type Clock, systemClock } from "../lib/base/clock.ts";
 import { statusOf } from "../link/logs/events.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../proto/gen/talos/machine_pb.ts";
 import { startMachine } from "./machine.ts";

@@ -2,8 +2,8 @@
 
 /** The options of an emulated machine, and their defaults. @module */
 
-import { type Clock, systemClock } from "../base/clock.ts";
-import { type Logger, silentLogger } from "../base/log.ts";
+import { type Clock, systemClock } from "../lib/base/clock.ts";
+import { type Logger, silentLogger } from "../lib/base/log.ts";
 import { bindUdp } from "../link/udp/udp.ts";
 import { emptyDisk, type SystemDisk } from "./disk.ts";
 import { type Hardware, hardwareOf } from "./hardware.ts";

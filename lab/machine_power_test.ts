@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { type Clock, systemClock } from "../base/clock.ts";
+import { type Clock, systemClock } from "../lib/base/clock.ts";
 import { ImageService, LifecycleService, MachineService } from "../proto/gen/talos/machine_pb.ts";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import { hardwareOf } from "./hardware.ts";
 import { startMachine } from "./machine.ts";
 import { createTestCluster } from "./testing_cluster.ts";

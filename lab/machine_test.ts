@@ -6,7 +6,7 @@ import {
   ApplyConfigurationRequest_Mode as Mode,
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import { createTalosApi } from "../talos/api.ts";
 import { MachineClients } from "../talos/session.ts";
 import { createTestCluster } from "./testing_cluster.ts";

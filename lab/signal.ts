@@ -2,7 +2,7 @@
 
 /** A change notification with which code can wait until a condition holds. @module */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 
 /** Tells waiters that something may have changed. */
 export interface Signal {

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
-import { listenTcp } from "../rpc/stream/tcp.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { listenTcp } from "../lib/rpc/stream/tcp.ts";
 import { parseContract } from "../talos/config/contract.ts";
 import { generateConfig } from "../talos/config/generate/generate.ts";
 import type { MachineType } from "../talos/config/generate/input.ts";

@@ -5,9 +5,9 @@ import {
   ApplyConfigurationRequest_Mode as Mode,
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
-import { createChannel, createClient } from "../rpc/client.ts";
-import { dialTcp } from "../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
+import { createChannel, createClient } from "../lib/rpc/client.ts";
+import { dialTcp } from "../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 import { parseTalosconfig } from "../talos/config/secrets/talosconfig.ts";
 import { paceAt } from "./machine_core.ts";
 import { startStandaloneCluster } from "./standalone.ts";

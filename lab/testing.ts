@@ -7,9 +7,9 @@
  * @module
  */
 
-import { systemClock } from "../base/clock.ts";
-import { CodedError } from "../base/errors.ts";
-import { silentLogger } from "../base/log.ts";
+import { systemClock } from "../lib/base/clock.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { silentLogger } from "../lib/base/log.ts";
 import {
   randomNodeAddress,
   randomVirtualAddress,
@@ -23,11 +23,11 @@ import { generateKey, type KeyPair } from "../link/wireguard/keys.ts";
 import { serveKernelLog } from "../link/logs/kmsg.ts";
 import { type JoinReply, type JoinRequest, provisionService } from "../link/provision/provision.ts";
 import { createSignal, type Signal } from "./signal.ts";
-import { type Channel, createChannel } from "../rpc/client.ts";
-import { createRpcServer } from "../rpc/server.ts";
-import { listenTcp } from "../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
+import { type Channel, createChannel } from "../lib/rpc/client.ts";
+import { createRpcServer } from "../lib/rpc/server.ts";
+import { listenTcp } from "../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 
 /** The TLS credentials of a client. */
 export interface TestCredentials {

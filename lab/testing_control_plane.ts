@@ -8,7 +8,7 @@ import {
   ApplyConfigurationRequest_Mode as Mode,
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
-import { type Channel, type Client, createClient } from "../rpc/client.ts";
+import { type Channel, type Client, createClient } from "../lib/rpc/client.ts";
 import { applyPatches } from "../talos/config/patch/patch.ts";
 import type { EmulatedMachine } from "./machine.ts";
 import type { MachineOptions } from "./machine_options.ts";

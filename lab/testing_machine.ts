@@ -3,13 +3,13 @@
 /** Test helpers that start emulated machines, bring them to a state, and stop them. @module */
 
 import assert from "node:assert/strict";
-import { codeOf, type ErrorCode, formatError } from "../base/errors.ts";
-import { type Logger, silentLogger } from "../base/log.ts";
+import { codeOf, type ErrorCode, formatError } from "../lib/base/errors.ts";
+import { type Logger, silentLogger } from "../lib/base/log.ts";
 import {
   ApplyConfigurationRequest_Mode as Mode,
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
-import { type Client, createClient } from "../rpc/client.ts";
+import { type Client, createClient } from "../lib/rpc/client.ts";
 import { type EmulatedMachine, type MachineView, startMachine, TASK_FAILED } from "./machine.ts";
 import type { MachineOptions } from "./machine_options.ts";
 import { startTestServer, type TestServer } from "./testing.ts";

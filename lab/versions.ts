@@ -2,7 +2,7 @@
 
 /** The differences in behavior between Talos versions. @module */
 
-import { talosMinor } from "../lang/version.ts";
+import { talosMinor } from "../lib/lang/version.ts";
 
 /**
  * From Talos 1.10 on, an installed machine boots with its image's kernel arguments and drops those

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Interceptor } from "../rpc/grpc/call_observer.ts";
-import type { Service } from "../rpc/grpc/service.ts";
+import type { Interceptor } from "../lib/rpc/grpc/call_observer.ts";
+import type { Service } from "../lib/rpc/grpc/service.ts";
 import type { ConfigFacts } from "../talos/config/documents.ts";
 import { issueMachineServerCertificate } from "../talos/config/secrets/certificates.ts";
 import { CA_LIFETIME_MS, type CertificateAndKey, createCa } from "../talos/config/secrets/pki.ts";

@@ -7,14 +7,14 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
-import { formatIp, parseIp } from "../lang/ip.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { formatIp, parseIp } from "../lib/lang/ip.ts";
 
 /** The prefix of all tunnel addresses; fixed by the siderolink protocol. */
 export const TUNNEL_PREFIX = "fdae:41e4:649b:9303::/64";
 
 /** The server's own address inside the tunnel. */
-export { SERVER_TUNNEL_ADDRESS as SERVER_ADDRESS } from "../base/tunnel.ts";
+export { SERVER_TUNNEL_ADDRESS as SERVER_ADDRESS } from "../lib/base/tunnel.ts";
 
 /**
  * The prefix of virtual endpoint addresses, which identify machines that tunnel WireGuard over

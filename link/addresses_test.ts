@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { SEED } from "../base/testing_seed.ts";
-import { seededRandom } from "../base/testing_random.ts";
-import { formatIp } from "../lang/ip.ts";
+import { SEED } from "../lib/base/testing_seed.ts";
+import { seededRandom } from "../lib/base/testing_random.ts";
+import { formatIp } from "../lib/lang/ip.ts";
 import {
   addressKey,
   canonicalIpv6,

@@ -9,13 +9,13 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { anyPack } from "@bufbuild/protobuf/wkt";
 import assert from "node:assert/strict";
-import { SEED } from "../base/testing_seed.ts";
-import { CodedError } from "../base/errors.ts";
-import { redactParameters } from "../base/redact.ts";
+import { SEED } from "../lib/base/testing_seed.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { redactParameters } from "../lib/base/redact.ts";
 import { EventRequestSchema } from "../proto/gen/siderolink/events_pb.ts";
 import { PeerPacketSchema, ProvisionRequestSchema } from "../proto/gen/siderolink/link_pb.ts";
 import { MachineStatusEventSchema } from "../proto/gen/talos/machine_pb.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 import { statusOf } from "./logs/events.ts";
 import { generateKey } from "./wireguard/keys.ts";
 import { readLines } from "./logs/kmsg.ts";

@@ -7,15 +7,15 @@
  */
 
 import assert from "node:assert/strict";
-import { SEED } from "../base/testing_seed.ts";
+import { SEED } from "../lib/base/testing_seed.ts";
 import { ipv6Bytes, secureRandom } from "./addresses.ts";
 import { echoReply } from "./net/icmpv6.ts";
 import { checksum, IPV6_HEADER_SIZE, PROTOCOL_TCP } from "./net/ipv6.ts";
 import { parseTcp } from "./net/tcp_segment.ts";
 import { TcpStack } from "./net/tcp_stack.ts";
-import { virtualClock } from "../base/testing_clock.ts";
+import { virtualClock } from "../lib/base/testing_clock.ts";
 import { feed, INPUTS, mutate, randomOf } from "./testing_fuzz.ts";
-import { TimerQueue } from "../base/timers.ts";
+import { TimerQueue } from "../lib/base/timers.ts";
 import { parseEndpoint } from "./udp/udp.ts";
 import { loadCipher } from "./wireguard/cipher.ts";
 import { WireguardCore } from "./wireguard/core.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { SERVER_ADDRESS } from "./addresses.ts";
 import { acceptOne, assertSame, echo, pattern, readAll } from "./testing.ts";
-import { writeAll } from "../rpc/stream/write_all.ts";
+import { writeAll } from "../lib/rpc/stream/write_all.ts";
 import type { NetworkFaults } from "./testing_network.ts";
 import { LINE, transfer, withWorld } from "./testing_world.ts";
 

@@ -7,8 +7,8 @@
  */
 
 import { lookup } from "node:dns/promises";
-import { CodedError } from "../base/errors.ts";
-import { isAddress } from "../lang/ip.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { isAddress } from "../lib/lang/ip.ts";
 import { addressKey, ipv6Bytes } from "./addresses.ts";
 import { keyBytes } from "./wireguard/keys.ts";
 import type { PeerConfig, PeerStats, PeerTable } from "./peers.ts";

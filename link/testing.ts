@@ -4,8 +4,8 @@
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import type { ByteStream, IncomingStream, StreamListener } from "../rpc/stream/stream.ts";
-import { writeAll } from "../rpc/stream/write_all.ts";
+import type { ByteStream, IncomingStream, StreamListener } from "../lib/rpc/stream/stream.ts";
+import { writeAll } from "../lib/rpc/stream/write_all.ts";
 
 /** Reads up to the end of the stream. */
 export async function readAll(stream: ByteStream): Promise<Uint8Array> {

@@ -11,7 +11,7 @@
 import assert from "node:assert/strict";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { seededRandom } from "../base/testing_random.ts";
+import { seededRandom } from "../lib/base/testing_random.ts";
 
 export const INPUTS = Number(Deno.env.get("BATUTA_FUZZ_INPUTS") ?? 20_000);
 

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { VirtualClock } from "../base/testing_clock.ts";
-import { seededRandom } from "../base/testing_random.ts";
+import type { VirtualClock } from "../lib/base/testing_clock.ts";
+import { seededRandom } from "../lib/base/testing_random.ts";
 import type { DatagramHandler, UdpBind, UdpEndpoint } from "./udp/udp.ts";
 
 /** The faults and limits of the simulated network. */

@@ -6,14 +6,14 @@
  * @module
  */
 
-import { silentLogger } from "../base/log.ts";
+import { silentLogger } from "../lib/base/log.ts";
 import { SERVER_ADDRESS } from "./addresses.ts";
 import { type Device, startDevice } from "./device/device.ts";
 import { generateKey } from "./wireguard/keys.ts";
 import { acceptOne, assertSame, pattern, readAll } from "./testing.ts";
-import { writeAll } from "../rpc/stream/write_all.ts";
+import { writeAll } from "../lib/rpc/stream/write_all.ts";
 import { type NetworkFaults, type VirtualNetwork, virtualNetwork } from "./testing_network.ts";
-import { type VirtualClock, virtualClock } from "../base/testing_clock.ts";
+import { type VirtualClock, virtualClock } from "../lib/base/testing_clock.ts";
 
 /** 100 Mbit/s, 2 ms round trip. */
 export const LINE: NetworkFaults = { bytesPerSecond: 12_500_000, queue: 100, delayMs: 1 };

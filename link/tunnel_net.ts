@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ByteStream, StreamListener } from "../rpc/stream/stream.ts";
+import type { ByteStream, StreamListener } from "../lib/rpc/stream/stream.ts";
 
 /** Options of {@linkcode TunnelNet.dial}. */
 export interface DialOptions {

@@ -2,7 +2,7 @@
 
 /** The entry point of the tunnel's worker thread, which `startTunnel` starts. @module */
 
-import { WORKER_READY } from "../base/worker.ts";
+import { WORKER_READY } from "../lib/base/worker.ts";
 import { createTunnelHost, type TunnelHost } from "./tunnel/tunnel_host.ts";
 import { ChannelReceiver, createChannelSender } from "./tunnel/thread_channel.ts";
 import type { ChannelMemory, FromThread, ToThread } from "./tunnel/tunnel_messages.ts";

@@ -7,7 +7,7 @@
  */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import type { Access, Change, Refuse } from "../cosi/resource.ts";
+import type { Access, Change, Refuse } from "../lib/cosi/resource.ts";
 import {
   type AnyFieldPolicies,
   type FieldPolicies,

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { ResourceType } from "../cosi/resource.ts";
+import type { ResourceType } from "../lib/cosi/resource.ts";
 import { KUBERNETES_TYPES } from "./kubernetes/catalogue.ts";
 import { AccessPolicy } from "./auth/access_policy.ts";
 import {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ResourceType } from "../cosi/resource.ts";
+import type { ResourceType } from "../lib/cosi/resource.ts";
 import { ClusterMachineConfig } from "./config/machine_config.ts";
 import { ClusterAffiliates } from "./kubernetes/discovery.ts";
 import { MachineJoinConfig } from "./link/join_config.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { DescField, DescMessage, Message } from "@bufbuild/protobuf";
-import type { Change, Refuse } from "../cosi/resource.ts";
+import type { Change, Refuse } from "../lib/cosi/resource.ts";
 import { hasChanged, isWrite } from "./rules.ts";
 
 /** Server code reads the field, including its nested fields. */

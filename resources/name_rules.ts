@@ -8,8 +8,8 @@
  */
 
 import type { DescMessage } from "@bufbuild/protobuf";
-import { visible } from "../base/control_characters.ts";
-import type { Change, Metadata } from "../cosi/resource.ts";
+import { visible } from "../lib/base/control_characters.ts";
+import type { Change, Metadata } from "../lib/cosi/resource.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
 import { ConfigPatch } from "./config/config_patch.ts";
 import { KubernetesHealthCheck } from "./kubernetes/health_check.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ResourceType } from "../cosi/resource.ts";
+import type { ResourceType } from "../lib/cosi/resource.ts";
 import type { Role } from "./auth/roles.ts";
 
 /** The roles that are required to read and write a type. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Change, ResourceType } from "../cosi/resource.ts";
+import type { Change, ResourceType } from "../lib/cosi/resource.ts";
 import { accessPolicyRules } from "./auth/access_policy_rules.ts";
 import { samlLabelRuleRules } from "./auth/saml_label_rule_rules.ts";
 import { tokenExchangeRuleRules } from "./auth/token_exchange_rule_rules.ts";

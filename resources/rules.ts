@@ -8,9 +8,9 @@
  */
 
 import type { DescMessage } from "@bufbuild/protobuf";
-import { CodedError } from "../base/errors.ts";
-import { parseMachineId } from "../base/ids.ts";
-import type { Change, Metadata, Refuse, Resource, ResourceType } from "../cosi/resource.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { parseMachineId } from "../lib/base/ids.ts";
+import type { Change, Metadata, Refuse, Resource, ResourceType } from "../lib/cosi/resource.ts";
 import type { AccessPolicySpec } from "../proto/gen/omni/specs_pb.ts";
 
 /** What rules can use: the current state, and parsers for patches, selectors and policies. */

@@ -21,13 +21,13 @@ import {
   type MessageShape,
   ScalarType,
 } from "@bufbuild/protobuf";
-import { CodedError } from "../base/errors.ts";
-import { findNearest } from "../base/nearest.ts";
-import { parseDuration } from "../lang/duration.ts";
-import type { MapNode, Position, ScalarNode, YamlNode, YamlText } from "../lang/yaml/node.ts";
-import { StepBudget } from "../lang/yaml/node.ts";
-import { isNull, resolveScalar } from "../lang/yaml/resolve.ts";
-import { showKeyOf } from "../lang/yaml/shown.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { findNearest } from "../lib/base/nearest.ts";
+import { parseDuration } from "../lib/lang/duration.ts";
+import type { MapNode, Position, ScalarNode, YamlNode, YamlText } from "../lib/lang/yaml/node.ts";
+import { StepBudget } from "../lib/lang/yaml/node.ts";
+import { isNull, resolveScalar } from "../lib/lang/yaml/resolve.ts";
+import { showKeyOf } from "../lib/lang/yaml/shown.ts";
 
 /** Normalizes a field name or a key to the key that the YAML output uses. */
 export function keyOf(name: string): string {

@@ -10,8 +10,8 @@ import {
 } from "@bufbuild/protobuf";
 import { reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
 import { strictEqual, throws } from "node:assert/strict";
-import { seededRandom } from "../base/testing_random.ts";
-import { parseYaml } from "../lang/yaml/parse.ts";
+import { seededRandom } from "../lib/base/testing_random.ts";
+import { parseYaml } from "../lib/lang/yaml/parse.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../proto/gen/omni/specs_pb.ts";
 import { CATALOGUE } from "./catalogue.ts";
 import { Cluster } from "./cluster/cluster.ts";

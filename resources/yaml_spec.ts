@@ -11,9 +11,15 @@
 
 import type { DescField, DescMessage, DescOneof, Message } from "@bufbuild/protobuf";
 import { isFieldSet, ScalarType } from "@bufbuild/protobuf";
-import { compareKeys } from "../lang/yaml/key_order.ts";
-import { NodeText, RawScalar, SPEC_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
-import { nodeStyle, writeFloat } from "../lang/yaml/write_scalar.ts";
+import { compareKeys } from "../lib/lang/yaml/key_order.ts";
+import {
+  NodeText,
+  RawScalar,
+  SPEC_LAYOUT,
+  writeYaml,
+  type YamlValue,
+} from "../lib/lang/yaml/write.ts";
+import { nodeStyle, writeFloat } from "../lib/lang/yaml/write_scalar.ts";
 import { keyOf } from "./yaml_read.ts";
 
 /** Returns the content of a compressed field, or `undefined` when it cannot be read here. */

@@ -16,7 +16,7 @@
 
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { SERVER_ENVIRONMENT } from "../base/environment.ts";
+import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
 import {
   cellsOf,
   COLUMNS,

@@ -6,7 +6,7 @@ import { builtinModules } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Script } from "node:vm";
-import { BUNDLES } from "../base/bundles.ts";
+import { BUNDLES } from "../lib/base/bundles.ts";
 import { ROOT } from "./tree.ts";
 
 /** The entry module of the agent's own bundle. */

@@ -27,13 +27,14 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
     loadedBy(edges, ["value"], MAIN, DECLARATIONS, ...roots).filter((each) => heavy.test(each));
 
   await t.step("help and a cached token need no client", () => {
-    const heavy = /^(?:rpc|cosi|proto|access|templates|talos)\/|^npm:(?!.*commander)/;
+    const heavy =
+      /^(?:lib\/(?:rpc|cosi)|proto|access|resources\/templates|talos)\/|^npm:(?!.*commander)/;
     deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), []);
   });
 
   await t.step("listing needs no catalogue, templates or further packages", () => {
     const heavy =
-      /^(?:templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf|ipaddr))/;
+      /^(?:resources\/templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf|ipaddr))/;
     const lists = ["cluster/list.ts", "machine/list.ts", "resource/get.ts"];
     deepStrictEqual(findHeavy(heavy, ...lists.map((each) => `cli/ctl/${each}`)), []);
   });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { runBundle } from "../base/bundles.ts";
+import { runBundle } from "../lib/base/bundles.ts";
 import { requireAscii, toScript, withRequire } from "./bundle.ts";
 
 const SHIM = 'var $t=(t=>typeof require<"u"?require:typeof Proxy<"u"?new Proxy(t,{get:(e,n)=>' +

@@ -15,7 +15,7 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { ResourceType } from "../cosi/resource.ts";
+import type { ResourceType } from "../lib/cosi/resource.ts";
 import { type WritableAccess, writableAccess } from "../resources/access.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { type AnyFieldPolicies, isLeafPolicy } from "../resources/field_policy.ts";

@@ -2,7 +2,7 @@
 
 import { AnySchema, EmptySchema } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match } from "node:assert/strict";
-import { defineResource, type ResourceType } from "../cosi/resource.ts";
+import { defineResource, type ResourceType } from "../lib/cosi/resource.ts";
 import { writable } from "../resources/access.ts";
 import { readBy, relayedTo } from "../resources/field_policy.ts";
 import {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks that top-level folders import each other only as the architecture page allows.
+ * Checks that packages import each other only as the architecture page allows.
  *
  * A module may import from its own folder, and from the folders in its row of {@linkcode RULES}.
  * Some imports are allowed only as type-only or dynamic imports. Tests beside the code may also use
@@ -19,6 +19,7 @@ import {
   isModule,
   isTest,
   listFiles,
+  packageOf,
   reportFindings,
   ROOT,
 } from "./tree.ts";
@@ -32,22 +33,21 @@ interface Rule {
 
 /** All source folders, for rows that may import everything. */
 const ALL = [
-  "base/",
+  "lib/base/",
   "proto/gen/",
-  "lang/",
-  "rpc/",
-  "cosi/",
+  "lib/lang/",
+  "lib/rpc/",
+  "lib/cosi/",
   "resources/",
-  "templates/",
   "access/",
   "controllers/",
   "link/",
   "talos/",
-  "backups/",
+  "adapters/backups/",
   "balancer/",
-  "git/",
-  "registry/",
-  "kubernetes/",
+  "adapters/git/",
+  "adapters/registry/",
+  "adapters/kubernetes/",
   "server/",
   "lab/",
   "soulstack/",
@@ -55,28 +55,35 @@ const ALL = [
   "main.ts",
 ];
 
-const ADAPTERS = ["link/", "talos/", "backups/", "balancer/", "kubernetes/", "git/", "registry/"];
-const ADAPTER_RULE: Rule = { any: ["base/", "lang/", "proto/gen/", "rpc/"] };
+const ADAPTERS = [
+  "link/",
+  "talos/",
+  "adapters/backups/",
+  "balancer/",
+  "adapters/kubernetes/",
+  "adapters/git/",
+  "adapters/registry/",
+];
+const ADAPTER_RULE: Rule = { any: ["lib/base/", "lib/lang/", "proto/gen/", "lib/rpc/"] };
 
 const CLI_RULE: Rule = {
   // The lab imports its example cluster from docs/examples/ as text.
   any: [
-    "base/",
-    "lang/",
-    "rpc/",
-    "cosi/resource.ts",
-    "cosi/typed.ts",
-    "cosi/state/",
-    "cosi/remote/",
+    "lib/base/",
+    "lib/lang/",
+    "lib/rpc/",
+    "lib/cosi/resource.ts",
+    "lib/cosi/typed.ts",
+    "lib/cosi/state/",
+    "lib/cosi/remote/",
     "resources/",
     "proto/gen/",
-    "templates/",
     "access/signature/",
     "access/sign_in/ca_fingerprint.ts",
     "access/sign_in/email.ts",
     "access/sign_in/host_link.ts",
     "docs/examples/",
-    "registry/",
+    "adapters/registry/",
     "soulstack/destiny/",
     "soulstack/hosts/",
     "soulstack/ssh/",
@@ -91,10 +98,10 @@ const CLI_RULE: Rule = {
     "server/ui/",
     "lab/",
     "talos/config/",
-    "backups/",
-    "cosi/store/backup/",
-    "cosi/store/real_path.ts",
-    "cosi/store/rotate_key.ts",
+    "adapters/backups/",
+    "lib/cosi/store/backup/",
+    "lib/cosi/store/real_path.ts",
+    "lib/cosi/store/rotate_key.ts",
     "soulstack/soul/",
     "soulstack/keeper/",
   ],
@@ -104,53 +111,53 @@ const SERVE_RULE: Rule = { ...CLI_RULE, any: [...CLI_RULE.any, "server/config/"]
 
 /** The import table; the first matching row counts. */
 const RULES: readonly (readonly [from: string, rule: Rule])[] = [
-  ["base/", { any: [] }],
+  ["lib/base/", { any: [] }],
   ["proto/gen/", { any: [] }],
   ["client/", { any: [] }],
-  ["lang/", { any: ["base/"] }],
-  ["rpc/", { any: ["base/", "proto/gen/"] }],
-  ["cosi/", { any: ["base/", "proto/gen/", "rpc/"] }],
+  ["lib/lang/", { any: ["lib/base/"] }],
+  ["lib/rpc/", { any: ["lib/base/", "proto/gen/"] }],
+  ["lib/cosi/", { any: ["lib/base/", "proto/gen/", "lib/rpc/"] }],
+  ["resources/templates/", {
+    any: [
+      "lib/base/",
+      "lib/lang/",
+      "lib/cosi/resource.ts",
+      "lib/cosi/typed.ts",
+      "lib/cosi/state/",
+      "resources/",
+      "proto/gen/",
+      "talos/config/",
+    ],
+  }],
   ["resources/text/", {
     any: [
-      "base/",
-      "lang/",
-      "cosi/resource.ts",
-      "cosi/typed.ts",
-      "cosi/state/state.ts",
+      "lib/base/",
+      "lib/lang/",
+      "lib/cosi/resource.ts",
+      "lib/cosi/typed.ts",
+      "lib/cosi/state/state.ts",
       "resources/",
       "proto/gen/",
     ],
   }],
   ["resources/", {
     any: [
-      "base/",
-      "lang/",
-      "cosi/resource.ts",
-      "cosi/reasons.ts",
-      "cosi/state/label_selector.ts",
+      "lib/base/",
+      "lib/lang/",
+      "lib/cosi/resource.ts",
+      "lib/cosi/reasons.ts",
+      "lib/cosi/state/label_selector.ts",
       "proto/gen/",
-    ],
-  }],
-  ["templates/", {
-    any: [
-      "base/",
-      "lang/",
-      "cosi/resource.ts",
-      "cosi/typed.ts",
-      "cosi/state/",
-      "resources/",
-      "proto/gen/",
-      "talos/config/",
     ],
   }],
   // The sign-in page imports the colors and fonts of the web interface as text.
   ["access/", {
     any: [
-      "base/",
-      "lang/",
+      "lib/base/",
+      "lib/lang/",
       "proto/gen/",
-      "rpc/",
-      "cosi/",
+      "lib/rpc/",
+      "lib/cosi/",
       "resources/",
       "ui/core/styles/tokens.css",
     ],
@@ -158,32 +165,31 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ...ADAPTERS.map((adapter) => [adapter, ADAPTER_RULE] as const),
   ["controllers/", {
     any: [
-      "base/",
-      "lang/",
-      "cosi/",
+      "lib/base/",
+      "lib/lang/",
+      "lib/cosi/",
       "resources/",
       "proto/gen/",
-      "kubernetes/objects.ts",
+      "adapters/kubernetes/objects.ts",
       "talos/config/",
-      "templates/",
     ],
     type: ADAPTERS,
   }],
   ["lab/", {
     any: [
-      "base/",
-      "lang/",
+      "lib/base/",
+      "lib/lang/",
       "proto/gen/",
-      "rpc/",
-      "cosi/",
+      "lib/rpc/",
+      "lib/cosi/",
       "link/",
       "talos/",
-      "kubernetes/",
-      "registry/",
+      "adapters/kubernetes/",
+      "adapters/registry/",
     ],
   }],
-  ["soulstack/destiny/", { any: ["base/", "lang/", "proto/gen/soul/"] }],
-  ["soulstack/", { any: ["base/", "lang/", "proto/gen/", "rpc/"] }],
+  ["soulstack/destiny/", { any: ["lib/base/", "lib/lang/", "proto/gen/soul/"] }],
+  ["soulstack/", { any: ["lib/base/", "lib/lang/", "proto/gen/", "lib/rpc/"] }],
   ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   // An adoption calls the nodes itself, because the server cannot reach them yet.
   ["cli/ctl/adoption/", { any: [...CLI_RULE.any, "talos/"] }],
@@ -195,7 +201,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["cli/", CLI_RULE],
   ["ui/", { any: UI_IMPORTS }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.
-  ["main.ts", { any: ["base/"], dynamic: ALL }],
+  ["main.ts", { any: ["lib/base/"], dynamic: ALL }],
   ["scripts/", { any: ALL }],
   ["tests/", { any: [...ALL, "client/", "scripts/", "ui/", "docs/examples/"] }],
 ];
@@ -204,9 +210,9 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
 const TEST_ADDITIONS: readonly (readonly [from: string, targets: readonly string[]])[] = [
   // Server tests use emulated machines; CLI tests use an in-memory state.
   ["server/", ["lab/"]],
-  ["kubernetes/", ["lab/", "talos/config/"]],
-  ["cli/", ["cosi/"]],
-  ["templates/", ["cosi/"]],
+  ["adapters/kubernetes/", ["lab/", "talos/config/"]],
+  ["cli/", ["lib/cosi/"]],
+  ["resources/templates/", ["lib/cosi/"]],
 ];
 
 /** Packages that only tests may import. */
@@ -222,19 +228,13 @@ const TEST_PACKAGES = [
 ];
 
 /** The modules that evaluate Soul Stack sources, expressions and templates. */
-const EVALUATING = /^(?:soulstack\/destiny\/(?!modules\/)|lang\/(?:cel|template)\/)/;
+const EVALUATING = /^(?:soulstack\/destiny\/(?!modules\/)|lib\/lang\/(?:cel|template)\/)/;
 
-/** The most folders a path may have. */
+/** The most folders a path may have, counted from its package. */
 const MAX_FOLDERS = 3;
 
 function matches(file: string, targets: readonly string[]): boolean {
   return targets.some((target) => target.endsWith("/") ? file.startsWith(target) : file === target);
-}
-
-/** The top-level folder of a path, with its slash; for a file in the root, the file name. */
-function folderOf(file: string): string {
-  const slash = file.indexOf("/");
-  return slash < 0 ? file : file.slice(0, slash + 1);
 }
 
 /** Explains why the table forbids an import between two project modules, or returns `undefined`. */
@@ -249,8 +249,11 @@ function violationOf(edge: Edge, controllers: ReadonlySet<string>): string | und
   if (from.startsWith("soulstack/soul/") && !test && EVALUATING.test(to)) {
     return 'an agent evaluates nothing: import only "soulstack/destiny/modules/" from the language';
   }
-  const source = from.startsWith("proto/gen/") ? "proto/gen/" : folderOf(from);
-  if (to.startsWith(source) && source.endsWith("/")) return undefined;
+  const source = packageOf(from);
+  if (packageOf(to) === source) return undefined;
+  if (source === "resources/" && packageOf(to) === "resources/templates/") {
+    return "a template is made of resources, so no resource imports the templates";
+  }
   const rule = RULES.find(([prefix]) => matches(from, [prefix]))?.[1];
   if (rule === undefined) return `"${source}" has no row in the import table`;
   if (matches(to, rule.any)) return undefined;
@@ -276,7 +279,7 @@ export function findForbiddenEdges(edges: readonly Edge[]): Finding[] {
   const controllers = new Set(
     edges
       .filter(({ from, to, kind }) =>
-        from === "controllers/catalogue.ts" && folderOf(to) === folderOf(from) && kind === "value"
+        from === "controllers/catalogue.ts" && packageOf(to) === packageOf(from) && kind === "value"
       )
       .map(({ to }) => to),
   );
@@ -303,7 +306,7 @@ function packageViolationOf({ from, to }: Edge): string | undefined {
 export function findDeepFolders(files: readonly string[]): Finding[] {
   return files
     .filter((file) => isModule(file) && !isGenerated(file))
-    .filter((file) => file.split("/").length - 1 > MAX_FOLDERS)
+    .filter((file) => file.slice(packageOf(file).length).split("/").length > MAX_FOLDERS)
     .map((file) => ({ file, message: `is nested more than ${MAX_FOLDERS} folders deep` }));
 }
 

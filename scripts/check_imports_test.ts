@@ -10,10 +10,10 @@ function edge(from: string, to: string, kind: EdgeKind = "value"): Edge {
 }
 
 const ALLOWED: readonly Edge[] = [
-  edge("rpc/client.ts", "base/errors.ts"),
-  edge("rpc/client.ts", "node:net"),
-  edge("cosi/state/client.ts", "rpc/client.ts"),
-  edge("resources/link/link.ts", "cosi/resource.ts"),
+  edge("lib/rpc/client.ts", "lib/base/errors.ts"),
+  edge("lib/rpc/client.ts", "node:net"),
+  edge("lib/cosi/state/client.ts", "lib/rpc/client.ts"),
+  edge("resources/link/link.ts", "lib/cosi/resource.ts"),
   edge("controllers/machines/link/peer.ts", "link/peers.ts", "type"),
   edge("controllers/config/render.ts", "talos/config/render.ts"),
   edge("server/serve.ts", "controllers/catalogue.ts"),
@@ -22,25 +22,25 @@ const ALLOWED: readonly Edge[] = [
   edge("cli/config.ts", "server/config/parse_config.ts", "dynamic"),
   edge("cli/config.ts", "talos/config/patch.ts", "type"),
   edge("main.ts", "link/tunnel_worker.ts", "dynamic"),
-  edge("rpc/peer_test.ts", "npm:@grpc/grpc-js@1.14.7"),
+  edge("lib/rpc/peer_test.ts", "npm:@grpc/grpc-js@1.14.7"),
   edge("tests/integration/lab_test.ts", "scripts/compile.ts"),
 ];
 
 const FORBIDDEN: readonly (readonly [Edge, RegExp])[] = [
   [
-    edge("base/log.ts", "rpc/stream/stream.ts"),
-    /"base\/" may import "rpc\/stream\/stream.ts" never/,
+    edge("lib/base/log.ts", "lib/rpc/stream/stream.ts"),
+    /"lib\/base\/" may import "lib\/rpc\/stream\/stream.ts" never/,
   ],
   [edge("soulstack/soul/session.ts", "soulstack/destiny/plan/run.ts"), /evaluates nothing/],
-  [edge("soulstack/soul/session.ts", "lang/template/template.ts"), /evaluates nothing/],
-  [edge("soulstack/destiny/plan/run.ts", "rpc/client.ts"), /never/],
+  [edge("soulstack/soul/session.ts", "lib/lang/template/template.ts"), /evaluates nothing/],
+  [edge("soulstack/destiny/plan/run.ts", "lib/rpc/client.ts"), /never/],
   [edge("server/serve.ts", "soulstack/destiny/plan/run.ts"), /never/],
-  [edge("cosi/resource.ts", "resources/link/link.ts"), /never/],
-  [edge("resources/link/link.ts", "cosi/runtime/queue.ts"), /never/],
+  [edge("lib/cosi/resource.ts", "resources/link/link.ts"), /never/],
+  [edge("resources/link/link.ts", "lib/cosi/runtime/queue.ts"), /never/],
   [edge("link/peers.ts", "talos/client.ts"), /never/],
-  [edge("link/peers.ts", "cosi/resource.ts", "type"), /never/],
+  [edge("link/peers.ts", "lib/cosi/resource.ts", "type"), /never/],
   [edge("controllers/machines/link/peer.ts", "link/peers.ts"), /only by "import type"/],
-  [edge("controllers/machines/link/peer.ts", "rpc/client.ts", "type"), /never/],
+  [edge("controllers/machines/link/peer.ts", "lib/rpc/client.ts", "type"), /never/],
   [edge("lab/machine.ts", "server/serve.ts"), /never/],
   [edge("server/serve.ts", "lab/machine.ts", "dynamic"), /never/],
   [edge("cli/serve.ts", "server/serve.ts"), /only by "await import\(\)"/],
@@ -50,9 +50,9 @@ const FORBIDDEN: readonly (readonly [Edge, RegExp])[] = [
   [edge("link/peers.ts", "tests/fixtures.ts"), /nothing imports tests/],
   [edge("link/peers.ts", "link/peers_test.ts"), /no module imports a test/],
   [edge("server/serve.ts", "scripts/tree.ts"), /never/],
-  [edge("stray/thing.ts", "base/errors.ts"), /no row/],
-  [edge("rpc/client.ts", "npm:@grpc/grpc-js@1.14.7"), /package for tests only/],
-  [edge("rpc/client.ts", "https://example.org/x.ts"), /only npm packages/],
+  [edge("stray/thing.ts", "lib/base/errors.ts"), /no row/],
+  [edge("lib/rpc/client.ts", "npm:@grpc/grpc-js@1.14.7"), /package for tests only/],
+  [edge("lib/rpc/client.ts", "https://example.org/x.ts"), /only npm packages/],
 ];
 
 Deno.test("findForbiddenEdges() accepts what the table allows", () => {
@@ -80,23 +80,23 @@ Deno.test("findForbiddenEdges() refuses a controller that imports another one", 
 
 Deno.test("findLayerViolations() accepts imports downwards, within a package and by tests", () => {
   const findings = findLayerViolations([
-    edge("rpc/server.ts", "rpc/stream/tcp.ts"),
-    edge("rpc/http2/session.ts", "rpc/http2/frames.ts"),
-    edge("cosi/state/core.ts", "cosi/resource.ts"),
-    edge("cosi/store/kv/store.ts", "cosi/store/codec.ts"),
-    edge("rpc/stream/tls_test.ts", "rpc/server.ts"),
-    edge("cosi/testing.ts", "cosi/engine/runtime.ts"),
+    edge("lib/rpc/server.ts", "lib/rpc/stream/tcp.ts"),
+    edge("lib/rpc/http2/session.ts", "lib/rpc/http2/frames.ts"),
+    edge("lib/cosi/state/core.ts", "lib/cosi/resource.ts"),
+    edge("lib/cosi/store/kv/store.ts", "lib/cosi/store/codec.ts"),
+    edge("lib/rpc/stream/tls_test.ts", "lib/rpc/server.ts"),
+    edge("lib/cosi/testing.ts", "lib/cosi/engine/runtime.ts"),
   ]);
   deepStrictEqual(findings, []);
 });
 
 const VIOLATIONS: readonly (readonly [Edge, RegExp])[] = [
-  [edge("rpc/http2/session.ts", "rpc/grpc/status.ts", "type"), /above "rpc\/http2\/"/],
-  [edge("cosi/state/core.ts", "cosi/controller.ts"), /above/],
+  [edge("lib/rpc/http2/session.ts", "lib/rpc/grpc/status.ts", "type"), /above "lib\/rpc\/http2\/"/],
+  [edge("lib/cosi/state/core.ts", "lib/cosi/controller.ts"), /above/],
   [edge("server/api/http.ts", "server/serve.ts", "dynamic"), /above/],
-  [edge("cosi/store/kv/store.ts", "cosi/store/etcd/layout.ts"), /beside/],
-  [edge("rpc/loose.ts", "rpc/stream/tcp.ts"), /no layer of "rpc\/"/],
-  [edge("cli/ctl.ts", "cosi/stray/thing.ts"), /no layer of "cosi\/"/],
+  [edge("lib/cosi/store/kv/store.ts", "lib/cosi/store/etcd/layout.ts"), /beside/],
+  [edge("lib/rpc/loose.ts", "lib/rpc/stream/tcp.ts"), /no layer of "lib\/rpc\/"/],
+  [edge("cli/ctl.ts", "lib/cosi/stray/thing.ts"), /no layer of "lib\/cosi\/"/],
 ];
 
 for (const [wrong, message] of VIOLATIONS) {
@@ -136,34 +136,34 @@ Deno.test("findBarrels() distinguishes a barrel from a module with a re-export",
 Deno.test("checkImports() finds violations seeded in a real tree", async () => {
   const root = await Deno.makeTempDir();
   try {
-    for (const folder of ["base", "link/net", "controllers/machines/link"]) {
+    for (const folder of ["lib/base", "link/net", "controllers/machines/link"]) {
       await Deno.mkdir(`${root}/${folder}`, { recursive: true });
     }
     const write = (file: string, text: string) => Deno.writeTextFile(`${root}/${file}`, text);
     await write("deno.json", "{}");
     await write("link/peers.ts", "export interface Peers {}\nexport const peers: Peers = {};\n");
     await write(
-      "base/log.ts",
-      '\nimport { peers } from "../link/peers.ts";\nexport default peers;\n',
+      "lib/base/log.ts",
+      '\nimport { peers } from "../../link/peers.ts";\nexport default peers;\n',
     );
     await write(
       "controllers/machines/link/good.ts",
-      'import type { Peers } from "../../link/peers.ts";\nexport type P = Peers;\n',
+      'import type { Peers } from "../../../link/peers.ts";\nexport type P = Peers;\n',
     );
     await write(
       "controllers/machines/link/bad.ts",
-      'import { peers } from "../../link/peers.ts";\nexport const p = peers;\n',
+      'import { peers } from "../../../link/peers.ts";\nexport const p = peers;\n',
     );
     await write("link/peer_table.ts", "export {};\n");
     await write("link/net/up.ts", 'import "../peer_table.ts";\n');
-    await write("base/a.ts", 'import type { B } from "./b.ts";\nexport type A = B[];\n');
-    await write("base/b.ts", 'import type { A } from "./a.ts";\nexport type B = A[];\n');
+    await write("lib/base/a.ts", 'import type { B } from "./b.ts";\nexport type A = B[];\n');
+    await write("lib/base/b.ts", 'import type { A } from "./a.ts";\nexport type B = A[];\n');
     const findings = await checkImports(root);
     deepStrictEqual(findings.map(({ file, line }) => [file, line]), [
-      ["base/log.ts", 2],
       ["controllers/machines/link/bad.ts", 1],
+      ["lib/base/log.ts", 2],
       ["link/net/up.ts", 1],
-      ["base/b.ts", 1],
+      ["lib/base/b.ts", 1],
     ]);
   } finally {
     await Deno.remove(root, { recursive: true });

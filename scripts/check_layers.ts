@@ -21,9 +21,9 @@ type Layers = readonly (readonly string[])[];
 
 /** A package imports from itself and from lower layers, not from other packages of its layer. */
 const LAYERS: Readonly<Record<string, Layers>> = {
-  "lang/": [[LOOSE], ["yaml/", "zstd/"], ["template/", "cel/", "config/", "sops/"]],
+  "lib/lang/": [[LOOSE], ["yaml/", "zstd/"], ["template/", "cel/", "config/", "sops/"]],
   // No loose files: only the public entry points are at the top.
-  "rpc/": [
+  "lib/rpc/": [
     ["stream/"],
     ["http2/"],
     ["grpc/"],
@@ -31,7 +31,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["channel.ts", "server.ts"],
     ["client.ts"],
   ],
-  "cosi/": [
+  "lib/cosi/": [
     ["resource.ts"],
     ["state/"],
     [LOOSE],
@@ -40,7 +40,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["collector.ts"],
     ["remote/", "store/", "engine/"],
   ],
-  "cosi/store/": [[LOOSE], ["sqlite/", "etcd/", "kv/"], ["stopped.ts"], [
+  "lib/cosi/store/": [[LOOSE], ["sqlite/", "etcd/", "kv/"], ["stopped.ts"], [
     "backup/",
     "rotate_key.ts",
   ]],

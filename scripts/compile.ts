@@ -15,10 +15,10 @@
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { archiveOf, WHOLE_PROGRAM } from "../base/bundles.ts";
-import { HEAP_FLAGS } from "../base/environment.ts";
-import { formatError } from "../base/errors.ts";
-import { writeProgram } from "../base/write_program.ts";
+import { archiveOf, WHOLE_PROGRAM } from "../lib/base/bundles.ts";
+import { HEAP_FLAGS } from "../lib/base/environment.ts";
+import { formatError } from "../lib/base/errors.ts";
+import { writeProgram } from "../lib/base/write_program.ts";
 import { PERMISSIONS, UNSTABLE } from "../cli/runtime_flags.js";
 import { UI_BUNDLE } from "../server/ui/files.ts";
 import { buildUi, compress } from "./build_ui.ts";
@@ -70,7 +70,7 @@ const ENTRIES = {
   keeper: new URL("../cli/keeper/main.ts", import.meta.url),
   server: new URL("../cli/serve_worker.ts", import.meta.url),
   tunnel: new URL("../server/proxy/tunnel_worker.ts", import.meta.url),
-  sqlite: new URL("../cosi/store/sqlite/worker.ts", import.meta.url),
+  sqlite: new URL("../lib/cosi/store/sqlite/worker.ts", import.meta.url),
   programs: new URL("../soulstack/keeper/programs/worker.ts", import.meta.url),
 };
 

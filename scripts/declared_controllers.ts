@@ -8,7 +8,7 @@
  */
 
 import { type Adapters, controllerCatalogue } from "../controllers/catalogue.ts";
-import type { Controller } from "../cosi/controller.ts";
+import type { Controller } from "../lib/cosi/controller.ts";
 
 /**
  * A proxy that accepts any call during a controller's declaration. The controller cannot run on it.

@@ -8,7 +8,7 @@
  */
 
 import { join } from "node:path";
-import type { Schema } from "../lang/config/schema.ts";
+import type { Schema } from "../lib/lang/config/schema.ts";
 import { describeOpenApi, describeOperations } from "../soulstack/keeper/api/description.ts";
 import { KEEPER_DOCUMENT } from "../soulstack/keeper/config/config.ts";
 import { SOUL_DOCUMENT } from "../soulstack/soul/daemon/config.ts";

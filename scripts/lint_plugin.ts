@@ -46,10 +46,10 @@ const GENERIC_FILE_NAMES = [
 ];
 
 /** Folders that use gRPC, where the suffix "Service" is meaningful. */
-const GRPC_FOLDERS = ["rpc/", "server/", "cosi/", "link/", "talos/", "lab/"];
+const GRPC_FOLDERS = ["lib/rpc/", "server/", "lib/cosi/", "link/", "talos/", "lab/"];
 
 /** The code that may print to the console. */
-const PRINTING = ["cli/", "scripts/", "main.ts", "base/log.ts"];
+const PRINTING = ["cli/", "scripts/", "main.ts", "lib/base/log.ts"];
 
 /** Packages that are imported only for their side effects. */
 const SIDE_EFFECT_PACKAGES = ["reflect-metadata"];
@@ -356,7 +356,7 @@ function quotedCommand(context: Context): Visitor {
       if (node.parent.type === "TaggedTemplateExpression") return;
       const endsInCommand = /(?:^|["`])(?:batuta (?:ctl|state)|soulctl) [a-z][a-z -]*$/;
       if (!node.quasis.some(({ raw, tail }) => !tail && endsInCommand.test(raw))) return;
-      context.report({ node, message: "Build the command with sh`…` from base/shell.ts" });
+      context.report({ node, message: "Build the command with sh`…` from lib/base/shell.ts" });
     },
   };
 }

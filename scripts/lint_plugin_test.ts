@@ -94,7 +94,7 @@ const ACCEPTED: readonly (readonly [file: string, body: string])[] = [
   ["link/a_test.ts", "AbortSignal.timeout(10);"],
   ["link/a_test.ts", "const double = (a: number) => 2 * a; double(1);"],
   ["link/a.ts", "export function a() { setTimeout(() => {}, 10); }"],
-  ["rpc/a.ts", "export interface StateService {}"],
+  ["lib/rpc/a.ts", "export interface StateService {}"],
   ["resources/backup/backup_data.ts", ""],
   ["link/a.ts", "type F = () => void;\nexport const a: F = () => {};"],
   [

@@ -3,7 +3,7 @@
 /** Builds the files of the manual: its pages with their navigation, images and search index. @module */
 
 import { join } from "node:path";
-import { VERSION } from "../base/version.ts";
+import { VERSION } from "../lib/base/version.ts";
 import { HELP_PATH, helpFile } from "../server/ui/files.ts";
 import { escapeHtml, imageName, type ManualPage, renderManual } from "./manual_pages.ts";
 import { MOVED_PAGES } from "./moved_pages.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { archiveOf, WHOLE_PROGRAM } from "../base/bundles.ts";
+import { archiveOf, WHOLE_PROGRAM } from "../lib/base/bundles.ts";
 import { PERMISSIONS, UNSTABLE } from "../cli/runtime_flags.js";
 import { AGENT_MAIN, bundleWithLauncher } from "./bundle.ts";
 import { packExecutable } from "./pack.ts";

@@ -12,8 +12,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { formatError } from "../base/errors.ts";
-import { VERSION } from "../base/version.ts";
+import { formatError } from "../lib/base/errors.ts";
+import { VERSION } from "../lib/base/version.ts";
 import { LINK_NAMES } from "../cli/roles.ts";
 import { compile, probe } from "./compile.ts";
 import { pointerFiles } from "./moved_pages.ts";

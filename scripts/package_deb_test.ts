@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { SERVER_ENVIRONMENT } from "../base/environment.ts";
+import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
 Deno.test("every systemd unit keeps restarting after failures, except for an invalid configuration", () => {

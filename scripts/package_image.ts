@@ -10,8 +10,8 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { SERVER_ENVIRONMENT } from "../base/environment.ts";
-import { VERSION } from "../base/version.ts";
+import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
+import { VERSION } from "../lib/base/version.ts";
 import { LINK_NAMES } from "../cli/roles.ts";
 import { compile } from "./compile.ts";
 import { type Entry, writeImage } from "./release/oci.ts";

@@ -10,7 +10,7 @@
 
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { VERSION } from "../base/version.ts";
+import { VERSION } from "../lib/base/version.ts";
 import { layOutFiles, readPackageSource } from "./package_deb.ts";
 import { runScript, runTool, withTempDir } from "./release/tool.ts";
 import { ROOT } from "./tree.ts";

@@ -14,7 +14,7 @@
 
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { VERSION } from "../base/version.ts";
+import { VERSION } from "../lib/base/version.ts";
 import {
   bundleProgram,
   parseWay,
@@ -59,7 +59,7 @@ async function main(): Promise<void> {
   await prepare(out);
   const url = values["source-url"];
   if (url === undefined) console.warn("warning: do not publish a release without --source-url");
-  using _ = url === undefined ? undefined : withSourceUrl(join(ROOT, "base/version.ts"), url);
+  using _ = url === undefined ? undefined : withSourceUrl(join(ROOT, "lib/base/version.ts"), url);
   await writeArtifacts(out, way);
 }
 

@@ -19,8 +19,8 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { SERVER_ENVIRONMENT } from "../base/environment.ts";
-import { SEED } from "../base/testing_seed.ts";
+import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
+import { SEED } from "../lib/base/testing_seed.ts";
 import { type Job, planJobs, runJobs } from "./test_jobs.ts";
 import { beginTestRun } from "./test_leftovers.ts";
 import { countTotals, parseReport, type TestCase, type Totals } from "./test_report.ts";

@@ -2,6 +2,7 @@
 
 /** Divides test files into jobs, and runs the jobs under one limit, the longest first. @module */
 
+import { packageOf } from "./tree.ts";
 import type { TestFile } from "./test_tiers.ts";
 
 /** The files that one `deno test` process runs. */
@@ -33,7 +34,7 @@ export function planJobs(
     !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
   const packages = Map.groupBy(
     files,
-    (file) => isUnit(file) ? `${file.path.split("/")[0]}/` : file.path,
+    (file) => isUnit(file) ? packageOf(file.path) : file.path,
   );
   const jobs = [...packages].flatMap(([key, members]) => {
     const count = Math.ceil(members.length / FILES_PER_GROUP);

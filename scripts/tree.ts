@@ -77,3 +77,9 @@ export function reportFindings(check: string, findings: readonly Finding[]): num
   console.error(`${check}: ${findings.length} violation${findings.length === 1 ? "" : "s"}`);
   return 1;
 }
+
+/** The package of a path, with its slash; for a file in the root, the file name. */
+export function packageOf(file: string): string {
+  return /^(?:(?:lib|adapters)\/\w+|proto\/gen|resources\/templates|[^/]+)\//.exec(file)?.[0] ??
+    file;
+}

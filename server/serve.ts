@@ -2,14 +2,14 @@
 
 /** Starts and stops the server, and connects all its components. @module */
 
-import { createGuardedClock, type GuardedClock } from "../base/guarded_clock.ts";
-import type { Logger } from "../base/log.ts";
-import type { Secret } from "../base/redact.ts";
-import { runtimeTelemetry } from "../base/telemetry.ts";
-import { VERSION } from "../base/version.ts";
-import { periodic } from "../cosi/engine/reconciler.ts";
-import { openState, type StateCore } from "../cosi/state/core.ts";
-import { FORMAT } from "../cosi/store/format.ts";
+import { createGuardedClock, type GuardedClock } from "../lib/base/guarded_clock.ts";
+import type { Logger } from "../lib/base/log.ts";
+import type { Secret } from "../lib/base/redact.ts";
+import { runtimeTelemetry } from "../lib/base/telemetry.ts";
+import { VERSION } from "../lib/base/version.ts";
+import { periodic } from "../lib/cosi/engine/reconciler.ts";
+import { openState, type StateCore } from "../lib/cosi/state/core.ts";
+import { FORMAT } from "../lib/cosi/store/format.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
@@ -24,8 +24,8 @@ import { startBackupRetention } from "./start/backups.ts";
 import { startAccess } from "./start/access.ts";
 import { startAcme } from "./start/acme.ts";
 import { type ApiPort, openApiPort } from "./start/api_port.ts";
-import type { KubernetesNode } from "../kubernetes/objects.ts";
-import { formatHostPort } from "../lang/host_port.ts";
+import type { KubernetesNode } from "../adapters/kubernetes/objects.ts";
+import { formatHostPort } from "../lib/lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
@@ -50,7 +50,7 @@ import {
 } from "./start/store_health.ts";
 import type { UiSource } from "./ui/files.ts";
 import { Announcements } from "./view/announcement_feed.ts";
-import { deferring } from "../cosi/state/write_outage.ts";
+import { deferring } from "../lib/cosi/state/write_outage.ts";
 import { isDeferrable } from "../resources/deferrable.ts";
 import { watchDisks } from "./start/disk_space.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects } from "node:assert/strict";
-import { silentLogger } from "../base/log.ts";
-import { listenTcp } from "../rpc/stream/tcp.ts";
+import { silentLogger } from "../lib/base/log.ts";
+import { listenTcp } from "../lib/rpc/stream/tcp.ts";
 import { parseConfig } from "./config/parse_config.ts";
 import { startServer } from "./serve.ts";
 

@@ -11,7 +11,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import {
   ApplyConfigurationRequest_Mode as ApplyMode,

@@ -10,7 +10,7 @@
 
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
-import { codeOf } from "../base/errors.ts";
+import { codeOf } from "../lib/base/errors.ts";
 import type { Resource } from "../proto/gen/cosi/resource_pb.ts";
 import {
   APIServerConfigSpecSchema,

@@ -2,8 +2,8 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
-import { CodedError } from "../base/errors.ts";
-import { nextTick } from "../base/tick.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { nextTick } from "../lib/base/tick.ts";
 import { ResourceSchema } from "../proto/gen/cosi/resource_pb.ts";
 import {
   ConfigStatusSpecSchema,

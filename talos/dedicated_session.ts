@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import { createTalosSessions, type TalosSession, type TalosSessionsOptions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 

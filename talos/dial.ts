@@ -11,9 +11,9 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 import { TALOS_API_PORT, type TalosCredentials, type TalosTarget } from "./target.ts";
 
 /** Opens streams to addresses inside the tunnel. */

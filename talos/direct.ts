@@ -3,12 +3,12 @@
 /** Connects to the Talos API of a node at its own address, as `talosctl` does. @module */
 
 import { isIP } from "node:net";
-import { CodedError } from "../base/errors.ts";
-import { formatHostPort, type HostPort, parseHostPort } from "../lang/host_port.ts";
-import { createChannel } from "../rpc/client.ts";
-import { Metadata } from "../rpc/grpc/metadata.ts";
-import { dialTcp } from "../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { formatHostPort, type HostPort, parseHostPort } from "../lib/lang/host_port.ts";
+import { createChannel } from "../lib/rpc/client.ts";
+import { Metadata } from "../lib/rpc/grpc/metadata.ts";
+import { dialTcp } from "../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 import { MachineClients, type TalosSession } from "./session.ts";
 import { TALOS_API_PORT } from "./target.ts";
 

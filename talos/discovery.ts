@@ -3,10 +3,10 @@
 /** Removes a machine's entry from a Talos discovery service. @module */
 
 import { Cluster } from "../proto/gen/talos/discovery_pb.ts";
-import { createChannel } from "../rpc/channel.ts";
-import { createClient } from "../rpc/client.ts";
-import { dialTcp } from "../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
+import { createChannel } from "../lib/rpc/channel.ts";
+import { createClient } from "../lib/rpc/client.ts";
+import { dialTcp } from "../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 
 /** The services that the server may call. */
 export interface DiscoveryServices {

@@ -8,9 +8,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { systemClock } from "../base/clock.ts";
-import { CodedError, codeOf } from "../base/errors.ts";
-import { withStallTimeout } from "../base/stall.ts";
+import { systemClock } from "../lib/base/clock.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
+import { withStallTimeout } from "../lib/base/stall.ts";
 import type { Data } from "../proto/gen/talos/common_pb.ts";
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";

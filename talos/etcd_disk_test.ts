@@ -2,13 +2,13 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { CodedError } from "../base/errors.ts";
-import { silentLogger } from "../base/log.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { silentLogger } from "../lib/base/log.ts";
 import { MachineService } from "../proto/gen/talos/machine_pb.ts";
-import { createChannel, createClient } from "../rpc/client.ts";
-import { implementService } from "../rpc/grpc/service.ts";
-import { createRpcServer } from "../rpc/server.ts";
-import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../lib/rpc/client.ts";
+import { implementService } from "../lib/rpc/grpc/service.ts";
+import { createRpcServer } from "../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../lib/rpc/stream/tcp.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
 import { createEtcdDiskApi } from "./etcd_disk.ts";
 

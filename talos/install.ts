@@ -11,12 +11,12 @@
  * @module
  */
 
-import { codeOf } from "../base/errors.ts";
-import type { Secret } from "../base/redact.ts";
+import { codeOf } from "../lib/base/errors.ts";
+import type { Secret } from "../lib/base/redact.ts";
 import { ContainerdNamespace, ContainerDriver } from "../proto/gen/talos/common_pb.ts";
 import type { LifecycleServiceInstallProgress } from "../proto/gen/talos/machine_pb.ts";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import type { TalosSession } from "./session.ts";
 import { readDisks, untilVolumeReady } from "./volumes.ts";
 

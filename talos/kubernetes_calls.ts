@@ -7,7 +7,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { codeOf } from "../base/errors.ts";
+import { codeOf } from "../lib/base/errors.ts";
 import { ContainerdNamespace } from "../proto/gen/talos/common_pb.ts";
 import { ManifestSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
 import type { TalosSessions } from "./session.ts";

@@ -2,7 +2,7 @@
 
 /** Reads what an adoption needs to know about a node that no server manages. @module */
 
-import { canonicalAddress } from "../lang/ip.ts";
+import { canonicalAddress } from "../lib/lang/ip.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import { SystemDiskSpecSchema } from "../proto/gen/talos/resource/block_pb.ts";
 import { IdentitySpecSchema, MemberSpecSchema } from "../proto/gen/talos/resource/cluster_pb.ts";

@@ -2,8 +2,8 @@
 
 /** Reads what Talos has made of its configuration, for the outcome checks of the health gate. @module */
 
-import { formatError } from "../base/errors.ts";
-import { canonicalAddress, formatIp, subnetContains } from "../lang/ip.ts";
+import { formatError } from "../lib/base/errors.ts";
+import { canonicalAddress, formatIp, subnetContains } from "../lib/lang/ip.ts";
 import {
   NodeIPConfigSpecSchema,
   NodeIPSpecSchema,

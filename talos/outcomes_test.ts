@@ -3,8 +3,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { EventEmitter, on } from "node:events";
-import { CodedError } from "../base/errors.ts";
-import { nextTick } from "../base/tick.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { nextTick } from "../lib/base/tick.ts";
 import { EventType } from "../proto/gen/cosi/resource_pb.ts";
 import { DiagnosticSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { readMachineEvidence } from "./outcomes.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { codeOf } from "../base/errors.ts";
+import { codeOf } from "../lib/base/errors.ts";
 import type { TalosApi, TalosCallOptions } from "./api.ts";
 import type { TalosTarget } from "./target.ts";
 

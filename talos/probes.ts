@@ -7,12 +7,12 @@
  * @module
  */
 
-import { codeOf, formatError } from "../base/errors.ts";
+import { codeOf, formatError } from "../lib/base/errors.ts";
 import { ContainerdNamespace } from "../proto/gen/talos/common_pb.ts";
 import { TimeServerStatusSpecSchema } from "../proto/gen/talos/resource/network_pb.ts";
 import { StatusSpecSchema } from "../proto/gen/talos/resource/time_pb.ts";
 import { TimeService } from "../proto/gen/talos/time_pb.ts";
-import { createClient } from "../rpc/client.ts";
+import { createClient } from "../lib/rpc/client.ts";
 import { findOnMachine, specOf } from "./components.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";

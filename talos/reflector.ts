@@ -10,10 +10,10 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import { EventType, State, WatchRequestSchema } from "../proto/gen/cosi/resource_pb.ts";
-import type { Channel, Subscription } from "../rpc/channel.ts";
-import type { CallEvents } from "../rpc/grpc/client_call.ts";
+import type { Channel, Subscription } from "../lib/rpc/channel.ts";
+import type { CallEvents } from "../lib/rpc/grpc/client_call.ts";
 import { readWatchEvents, type WatchEvent } from "./watch_events.ts";
 
 /** A Talos resource type and its namespace. */

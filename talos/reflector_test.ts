@@ -2,14 +2,14 @@
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../base/errors.ts";
-import { nextTick } from "../base/tick.ts";
+import { CodedError } from "../lib/base/errors.ts";
+import { nextTick } from "../lib/base/tick.ts";
 import {
   EventType,
   WatchRequestSchema,
   WatchResponseSchema,
 } from "../proto/gen/cosi/resource_pb.ts";
-import type { CallEvents } from "../rpc/grpc/client_call.ts";
+import type { CallEvents } from "../lib/rpc/grpc/client_call.ts";
 import { type EventHandler, reflectMachine, type ReflectorEvent } from "./reflector.ts";
 
 /** Caches a fake machine whose watch events the test controls. */

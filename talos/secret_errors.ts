@@ -2,7 +2,7 @@
 
 /** Keeps write-only secrets and the values of unknown documents out of the errors with which a machine rejects a configuration. @module */
 
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
 import type { TalosApi } from "./api.ts";
 import { hideSecretsOf, secretsHeaderOf } from "./config/secret_values.ts";
 import { isUnknownKind } from "./config/schema/unknown_document.ts";

@@ -7,12 +7,12 @@
  * @module
  */
 
-import type { Logger } from "../base/log.ts";
-import type { Telemetry } from "../base/telemetry.ts";
+import type { Logger } from "../lib/base/log.ts";
+import type { Telemetry } from "../lib/base/telemetry.ts";
 import { State } from "../proto/gen/cosi/resource_pb.ts";
 import { ImageService, LifecycleService, MachineService } from "../proto/gen/talos/machine_pb.ts";
-import { clientSpans } from "../rpc/grpc/call_tracing.ts";
-import { type Channel, type Client, createChannel, createClient } from "../rpc/client.ts";
+import { clientSpans } from "../lib/rpc/grpc/call_tracing.ts";
+import { type Channel, type Client, createChannel, createClient } from "../lib/rpc/client.ts";
 import { dialMachine, type TunnelDialer } from "./dial.ts";
 import { canReuseSession, TALOS_API_PORT, type TalosTarget } from "./target.ts";
 

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
-import { silentLogger } from "../base/log.ts";
-import { Secret } from "../base/redact.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
+import { silentLogger } from "../lib/base/log.ts";
+import { Secret } from "../lib/base/redact.ts";
 import { MachineService } from "../proto/gen/talos/machine_pb.ts";
-import { createRpcServer } from "../rpc/server.ts";
-import { implementService } from "../rpc/grpc/service.ts";
-import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
-import { type Authority, createAuthority, issue } from "../rpc/stream/testing_certificates.ts";
-import { wrapTlsServer } from "../rpc/stream/tls.ts";
+import { createRpcServer } from "../lib/rpc/server.ts";
+import { implementService } from "../lib/rpc/grpc/service.ts";
+import { dialTcp, listenTcp } from "../lib/rpc/stream/tcp.ts";
+import { type Authority, createAuthority, issue } from "../lib/rpc/stream/testing_certificates.ts";
+import { wrapTlsServer } from "../lib/rpc/stream/tls.ts";
 import { createTalosApi } from "./api.ts";
 import { createTalosSessions, type TalosSessionsOptions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";

@@ -2,7 +2,7 @@
 
 /** The address, boot and client credentials with which a machine's Talos API is called. @module */
 
-import type { Secret } from "../base/redact.ts";
+import type { Secret } from "../lib/base/redact.ts";
 
 /** The client credentials of a cluster: PEM texts. */
 export interface TalosCredentials {

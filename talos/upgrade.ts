@@ -8,8 +8,8 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
-import { talosMinor } from "../lang/version.ts";
+import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
+import { talosMinor } from "../lib/lang/version.ts";
 import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { RebootRequest_Mode, UpgradeRequest_RebootMode } from "../proto/gen/talos/machine_pb.ts";

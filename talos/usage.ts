@@ -2,7 +2,7 @@
 
 /** Reads the usage counters of a machine. Each function makes one call. @module */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "../lib/base/errors.ts";
 import { ContainerDriver } from "../proto/gen/talos/common_pb.ts";
 import type { TalosSession } from "./session.ts";
 

@@ -22,7 +22,7 @@ import {
   BlockVolumePhase,
   BlockVolumeType,
 } from "../proto/gen/talos/resource/enums_pb.ts";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { SEPARATE_VOLUMES } from "./config/encryption.ts";
 import type { TalosSession } from "./session.ts";
 

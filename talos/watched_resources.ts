@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { EventType, type Resource } from "../proto/gen/cosi/resource_pb.ts";
 import { type Deadline, MAX_LISTED, type ResourceSource } from "./components.ts";
 import type { TalosSession } from "./session.ts";

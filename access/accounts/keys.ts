@@ -7,15 +7,15 @@
  */
 
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Metadata, Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { Metadata, Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
   createResource,
   listResources,
   peekResource,
   putResource,
   removeResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_IDENTITY, LABEL_USER_ID, PublicKey, SignIn } from "../../resources/auth/accounts.ts";
 import type { Role } from "../../resources/auth/roles.ts";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { SignIn } from "../../resources/auth/accounts.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { revokeKey } from "./keys.ts";
 import { enrol } from "./testing.ts";
-import { systemClock as clock } from "../../base/clock.ts";
+import { systemClock as clock } from "../../lib/base/clock.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { Tokens } from "../issuer/tokens.ts";
 import { tokenIdOf } from "../signature/bearer.ts";

@@ -7,9 +7,9 @@
  */
 
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import {
   IdentityLastActive,
   LABEL_IDENTITY,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepEqual, equal } from "node:assert/strict";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { Identity, PublicKey, PublicKeyLastActive, User } from "../../resources/auth/accounts.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { enrol } from "./testing.ts";

@@ -2,7 +2,7 @@
 
 /** Test helpers that create accounts with signing keys. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { readPgpKey } from "../signature/public_key.ts";

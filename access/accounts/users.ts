@@ -11,9 +11,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { createKeyedLock } from "../../base/keyed_lock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
   createResource,
   listResources,
@@ -21,8 +21,8 @@ import {
   putResource,
   removeResource,
   type StateView,
-} from "../../cosi/typed.ts";
-import { showText } from "../../lang/yaml/shown.ts";
+} from "../../lib/cosi/typed.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
 import {
   Identity,
   IdentityLastActive,

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { LogDatabase } from "../../base/log_database.ts";
+import { LogDatabase } from "../../lib/base/log_database.ts";
 import type { AuditRecord } from "./record.ts";
 
 /** The path for an in-memory log, which is lost when the process exits. */

@@ -11,9 +11,9 @@
  * @module
  */
 
-import { type Clock, earliestMs } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import { nextTick } from "../../base/tick.ts";
+import { type Clock, earliestMs } from "../../lib/base/clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import type { AuditEvent } from "./event.ts";
 import { AuditFile } from "./file.ts";
 import { type AuditRecord, gapRecord, recordOf } from "./record.ts";

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import { ANONYMOUS } from "../permissions/principal.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { nextTick } from "../../base/tick.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import type { AuditFilter, StoredRecord } from "./file.ts";
 import type { AuditLog } from "./log.ts";
 

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { redactParameters } from "../../base/redact.ts";
-import { redactTree } from "../../base/redact_tree.ts";
+import { redactParameters } from "../../lib/base/redact.ts";
+import { redactTree } from "../../lib/base/redact_tree.ts";
 import { JoinToken, JoinTokenStatus } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import type { AuditEvent } from "./event.ts";

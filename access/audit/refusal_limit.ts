@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { createRateLimit } from "../../base/rate_limit.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { createRateLimit } from "../../lib/base/rate_limit.ts";
 import type { AuditEvent } from "./event.ts";
 
 /**

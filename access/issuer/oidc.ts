@@ -8,10 +8,10 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Clock } from "../../base/clock.ts";
-import { codeOf, formatError } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 import type { Principal } from "../permissions/principal.ts";
 import type { Confirmations, Outcome } from "../sign_in/confirmations.ts";
 import { Tickets } from "../sign_in/tickets.ts";

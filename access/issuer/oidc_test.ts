@@ -3,10 +3,10 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createPublicKey, verify } from "node:crypto";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
-import { answer, routeOf } from "../../rpc/http1/routes.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
+import { answer, routeOf } from "../../lib/rpc/http1/routes.ts";
 import { ANONYMOUS } from "../permissions/principal.ts";
 import type { ConfirmationPrompt } from "../sign_in/confirmations.ts";
 import { createIssuerRoutes, OUT_OF_BAND } from "./oidc.ts";

@@ -9,11 +9,16 @@
  */
 
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import { type Clock, earliestMs } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
+import { type Clock, earliestMs } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  createResource,
+  listResources,
+  peekResource,
+  removeResource,
+} from "../../lib/cosi/typed.ts";
 import type { KubernetesTokenSpec } from "../../proto/gen/batuta/kubernetes_pb.ts";
 import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { nameOf } from "../../resources/auth/names.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import type { Principal } from "./principal.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { nameOf } from "../../resources/auth/names.ts";
 import type { Role } from "../../resources/auth/roles.ts";

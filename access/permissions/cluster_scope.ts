@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { type Instant, type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type Instant, type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { nameOf } from "../../resources/auth/names.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { throws } from "node:assert/strict";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { createResource } from "../../cosi/typed.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { createResource } from "../../lib/cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { Refuse } from "../../cosi/resource.ts";
-import { labelsMatch } from "../../cosi/state/label_query.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
+import type { Refuse } from "../../lib/cosi/resource.ts";
+import { labelsMatch } from "../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import type { AccessPolicySpec } from "../../proto/gen/omni/specs_pb.ts";
 import { foldCase, identityOf } from "../../resources/auth/names.ts";
 import {

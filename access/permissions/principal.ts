@@ -7,7 +7,7 @@
  * @module
  */
 
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { type AccountKind, identityOf } from "../../resources/auth/names.ts";
 import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";

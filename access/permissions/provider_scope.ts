@@ -6,12 +6,12 @@
  * @module
  */
 
-import { isSameBytes } from "../../base/bytes.ts";
-import { CodedError } from "../../base/errors.ts";
-import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import { sameRecord } from "../../cosi/state/same_record.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { sameRecord } from "../../lib/cosi/state/same_record.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,
@@ -25,7 +25,7 @@ import {
   MachineRequestStatus,
 } from "../../resources/provider/machine_request.ts";
 import { hasChanged } from "../../resources/rules.ts";
-import { decodeRequest } from "../../rpc/grpc/service.ts";
+import { decodeRequest } from "../../lib/rpc/grpc/service.ts";
 import { changedFinalizers, type Scope, type ScopeRequest } from "./scope.ts";
 import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 

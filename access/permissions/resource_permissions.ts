@@ -10,12 +10,12 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
-import { type Kind, type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import { notFound, versionConflict } from "../../cosi/state/rules.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessTarget, AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
+import { type Kind, type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { notFound, versionConflict } from "../../lib/cosi/state/rules.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { localPartOf } from "../../resources/auth/names.ts";
 import { higherRole, satisfies } from "../../resources/auth/roles.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { throws } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { draftOf, newMetadata, putResource } from "../../lib/cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { CodedError } from "../../base/errors.ts";
-import type { Metadata } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { CodedError } from "../../lib/base/errors.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { TypePermissions } from "../../resources/permissions.ts";
 
 /** The access that a scope is requested for. */

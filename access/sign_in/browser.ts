@@ -11,9 +11,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { HttpReply, HttpRequest } from "../../rpc/http1/routes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest } from "../../lib/rpc/http1/routes.ts";
 
 const HEADERS = {
   "content-security-policy": [

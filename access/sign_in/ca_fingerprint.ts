@@ -8,7 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { shellWord } from "../../base/shell.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 
 /** The path of the CA certificate on the API port. */
 export const CA_PATH = "/auth/ca.pem";

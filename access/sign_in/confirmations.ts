@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { sourceOf } from "./limits.ts";
 import { Tickets } from "./tickets.ts";
 

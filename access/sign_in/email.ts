@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { CodedError } from "../../base/errors.ts";
-import { showText } from "../../lang/yaml/shown.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
 import { identityOf, isEmail, kindOf } from "../../resources/auth/names.ts";
 
 /** Converts a user's e-mail address to an identity. Throws `invalidArgument`. */

@@ -21,8 +21,8 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import { makePrivateDirectory } from "../../base/private_directory.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { makePrivateDirectory } from "../../lib/base/private_directory.ts";
 import { hashOf, newToken } from "./tickets.ts";
 
 const FILE = "admin-link";

@@ -11,12 +11,12 @@
  */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import type { RegisterPublicKeyRequest } from "../../proto/gen/omni/auth_pb.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { parseRole } from "../../resources/auth/roles.ts";
-import type { CallContext } from "../../rpc/grpc/service.ts";
+import type { CallContext } from "../../lib/rpc/grpc/service.ts";
 import { storeKey } from "../accounts/keys.ts";
 import {
   type CheckedKey,

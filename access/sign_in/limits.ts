@@ -2,10 +2,10 @@
 
 /** Rate limits for unauthenticated clients of the sign-in endpoints. @module */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { createRateLimit } from "../../base/rate_limit.ts";
-import { parsePeerIp } from "../../lang/ip.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createRateLimit } from "../../lib/base/rate_limit.ts";
+import { parsePeerIp } from "../../lib/lang/ip.ts";
 
 /**
  * The rate limit key of a client: its IPv4 address, or its IPv6 /64, which one host may own

@@ -10,9 +10,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { SignInSpec_LinkSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import {
   type Account,
   createAccount,

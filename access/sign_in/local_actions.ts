@@ -2,7 +2,7 @@
 
 /** The sign-in page's API calls for passwords and passkeys. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Actions, Answer, Call } from "./browser.ts";
 import type { Links } from "./links.ts";
 import { Passkeys } from "./passkeys.ts";

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { SignJWT } from "jose";
-import { systemClock } from "../../base/clock.ts";
-import { Secret } from "../../base/redact.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { createOidcProvider, type OidcSettings } from "./oidc.ts";
 
 const CLIENT_ID = "1234-abc.apps.example.com";

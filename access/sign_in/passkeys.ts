@@ -12,8 +12,8 @@ import { Buffer } from "node:buffer";
 import { isIP } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import type { AuthenticationResponseJSON, RegistrationResponseJSON } from "@simplewebauthn/server";
-import { CodedError } from "../../base/errors.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import {
   type SignInSpec_Passkey,
   SignInSpec_PasskeySchema,

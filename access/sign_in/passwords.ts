@@ -4,8 +4,8 @@
 
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import { limitConcurrency } from "../../base/concurrency_limit.ts";
-import { CodedError } from "../../base/errors.ts";
+import { limitConcurrency } from "../../lib/base/concurrency_limit.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import { createLimit, sourceOf } from "./limits.ts";
 import { findPerson } from "./people.ts";

@@ -11,15 +11,15 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
   listResources,
   peekResource,
   putResource,
   removeResource,
   type StateView,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import type { SignInSpec } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { LABEL_USER_ID, PublicKey, SignIn, User } from "../../resources/auth/accounts.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 import { setLabels } from "../accounts/users.ts";
 import { type Actions, findCookie, formatCookie, redirect } from "./browser.ts";
 import { sourceOf } from "./limits.ts";

@@ -6,14 +6,14 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { labelsMatch } from "../../cosi/state/label_query.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
-import { listResources, type StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { labelsMatch } from "../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { listResources, type StateView } from "../../lib/cosi/typed.ts";
 import { Identity } from "../../resources/auth/accounts.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import { type Account, createAccount, getAccount, setGrantedRole } from "../accounts/users.ts";
 import { auditSignIn, type SignInContext } from "./site.ts";
 

@@ -11,9 +11,9 @@
 
 import { Buffer } from "node:buffer";
 import type { Profile, SAML } from "@node-saml/node-saml";
-import { CodedError } from "../../base/errors.ts";
-import { fetchBuffered, type HttpRequest } from "../../base/http_client.ts";
-import { showText } from "../../lang/yaml/shown.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { fetchBuffered, type HttpRequest } from "../../lib/base/http_client.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
 import { foldCase } from "../../resources/auth/names.ts";
 import { SAML_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
 import { browserReply } from "./browser.ts";

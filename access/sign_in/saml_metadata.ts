@@ -2,7 +2,7 @@
 
 /** Reads the metadata of a SAML identity provider. @module */
 
-import { isSafeUrl } from "../../lang/config/address.ts";
+import { isSafeUrl } from "../../lib/lang/config/address.ts";
 
 /** The parts of the metadata that a sign-in needs. */
 export interface SamlMetadata {

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { LABEL_USER_ID, PublicKey } from "../../resources/auth/accounts.ts";
-import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { removeKey, revokeKey } from "../accounts/keys.ts";
 import { LOGOUT_ENTRY } from "../signature/signed_call.ts";
 import type { Confirmations } from "./confirmations.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type Actions, type Answer, type Call, formatCookie } from "./browser.ts";
 import {
   type ConfirmationPrompt,

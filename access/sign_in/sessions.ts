@@ -9,11 +9,11 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { earliestMs } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { earliestMs } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { SignInSpec_SessionSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Account } from "../accounts/users.ts";
 import { findCookie, formatCookie } from "./browser.ts";
 import { sourceOf } from "./limits.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { AuditAction } from "../audit/event.ts";
 import type { Principal } from "../permissions/principal.ts";
 

@@ -11,7 +11,7 @@
  */
 
 import { createHash, randomBytes } from "node:crypto";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 
 const MAX_TICKETS = 1000;
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Call } from "./browser.ts";
 import { type ConfirmationPrompt, type Confirmations, getPrompt } from "./confirmations.ts";
 import { sourceOf } from "./limits.ts";

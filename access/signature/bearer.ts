@@ -3,7 +3,7 @@
 /** The format of bearer tokens, for the server and its clients. @module */
 
 import { createHash, randomBytes } from "node:crypto";
-import type { Metadata } from "../../rpc/grpc/metadata.ts";
+import type { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 
 /** Lets secret scanners, and the server, tell a token from other credentials. */
 export const TOKEN_PREFIX = "batuta_sa_";

@@ -4,7 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash, createPublicKey, type KeyObject } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { isEmail } from "../../resources/auth/names.ts";
 import { MAX_SKEW_MS } from "./signed_call.ts";
 

@@ -9,9 +9,9 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { Metadata } from "../../rpc/grpc/metadata.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 
 /** The entries of metadata that carry a signature. */
 export const ENTRIES = {

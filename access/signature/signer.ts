@@ -3,9 +3,9 @@
 /** Signs API calls on the client side, and decodes service account keys. @module */
 
 import { Buffer } from "node:buffer";
-import { type Clock, systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { type Clock, systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { COVERED, ENTRIES } from "./signed_call.ts";
 
 /** Signs calls under one name. */

@@ -3,7 +3,7 @@
 import { equal, ok, rejects, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import * as pgp from "openpgp";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { readPgpKey, readPlainKey } from "./public_key.ts";
 import { type Claim, claimOfCall, ENTRIES } from "./signed_call.ts";
 import { generateKey } from "./new_key.ts";

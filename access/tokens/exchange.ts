@@ -10,11 +10,11 @@
  */
 
 import type { JWTPayload } from "jose";
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { listResources, type StateView } from "../../cosi/typed.ts";
-import { showText } from "../../lang/yaml/shown.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { listResources, type StateView } from "../../lib/cosi/typed.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
 import type { ExchangeTokenRequest } from "../../proto/gen/batuta/token_pb.ts";
 import { normalIssuer, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { type Account, findAccount } from "../accounts/users.ts";

@@ -8,8 +8,8 @@
  */
 
 import type { JSONWebKeySet } from "jose";
-import type { Clock } from "../../base/clock.ts";
-import { createHttpClient, fetchBuffered } from "../../base/http_client.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { createHttpClient, fetchBuffered } from "../../lib/base/http_client.ts";
 import type { TokenExchangeRuleSpec } from "../../proto/gen/batuta/token_pb.ts";
 import { normalIssuer } from "../../resources/auth/token_exchange_rule.ts";
 

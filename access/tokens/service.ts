@@ -2,9 +2,9 @@
 
 /** The gRPC service that creates, lists, revokes and exchanges bearer tokens. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
-import { parseDuration, printDuration } from "../../lang/duration.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { parseDuration, printDuration } from "../../lib/lang/duration.ts";
 import {
   type CreateTokenRequest,
   type TokenInfo,
@@ -17,8 +17,8 @@ import {
   TokenExchangeRule,
 } from "../../resources/auth/token_exchange_rule.ts";
 import { checkTokenScope } from "../../resources/auth/token_scope.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { revokeKey } from "../accounts/keys.ts";
 import { getAccount } from "../accounts/users.ts";
 import type { AuditAction } from "../audit/event.ts";

@@ -9,9 +9,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs, TimestampSchema } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  createResource,
+  listResources,
+  peekResource,
+  type StateView,
+} from "../../lib/cosi/typed.ts";
 import { type TokenInfo, TokenInfoSchema } from "../../proto/gen/batuta/token_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
 import {

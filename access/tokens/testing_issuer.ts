@@ -3,7 +3,7 @@
 /** An OIDC issuer on a loopback port, with the claims of GitHub Actions and GitLab CI. @module */
 
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 
 /** The audience of the tokens. */
 export const AUDIENCE = "https://batuta.example.org";

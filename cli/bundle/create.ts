@@ -3,18 +3,18 @@
 /** `batuta bundle create`: validates the options, and reports the downloads. @module */
 
 import { basename } from "node:path";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { formatMachineApiUrl } from "../../lang/config/address.ts";
-import type { Parsed } from "../../lang/config/schema.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
+import type { Parsed } from "../../lib/lang/config/schema.ts";
 import {
   parseMachineApiUrl,
   parseOneOf,
   parseVersion,
   parseWebUrl,
-} from "../../lang/config/values.ts";
-import { type Distribution, DISTRIBUTIONS, talosInside } from "../../lang/distribution.ts";
-import { formatSize } from "../../lang/size.ts";
+} from "../../lib/lang/config/values.ts";
+import { type Distribution, DISTRIBUTIONS, talosInside } from "../../lib/lang/distribution.ts";
+import { formatSize } from "../../lib/lang/size.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
 import type { CreateOptions } from "./create_options.ts";

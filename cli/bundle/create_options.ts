@@ -3,7 +3,7 @@
 /** Declares the options of `batuta bundle create`. @module */
 
 import { Command, Option } from "@commander-js/extra-typings";
-import { DISTRIBUTION_IDS } from "../../lang/distribution.ts";
+import { DISTRIBUTION_IDS } from "../../lib/lang/distribution.ts";
 import { collect } from "../repeated_option.ts";
 
 export function createCommand() {

@@ -3,8 +3,8 @@
 /** Reads the registry credentials that `docker login` and `crane auth login` store. @module */
 
 import { join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import { Secret } from "../../base/redact.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { Secret } from "../../lib/base/redact.ts";
 
 /** The values of `auth` by host. Credential helpers are not run. */
 export function readDockerCredentials(): Map<string, Secret> {

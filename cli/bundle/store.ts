@@ -3,11 +3,11 @@
 /** `batuta bundle import`, `list` and `remove`: work on the registry's directory. @module */
 
 import { dirname } from "node:path";
-import { formatSize } from "../../lang/size.ts";
-import { blobPath } from "../../registry/blobs.ts";
-import { sizeOfBundle } from "../../registry/description.ts";
-import { importBundle, removeBundle } from "../../registry/import.ts";
-import { type BundleStore, openBundleStore } from "../../registry/store.ts";
+import { formatSize } from "../../lib/lang/size.ts";
+import { blobPath } from "../../adapters/registry/blobs.ts";
+import { sizeOfBundle } from "../../adapters/registry/description.ts";
+import { importBundle, removeBundle } from "../../adapters/registry/import.ts";
+import { type BundleStore, openBundleStore } from "../../adapters/registry/store.ts";
 import type { Config } from "../../server/config/parse_config.ts";
 import { readConfig } from "../config_file.ts";
 import { createTable } from "../ctl/output/table.ts";

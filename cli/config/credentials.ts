@@ -7,7 +7,7 @@
  */
 
 import { Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import { collect, NONE } from "../repeated_option.ts";
 import { withPlainErrors } from "./input.ts";
 import { readText } from "../input_file.ts";

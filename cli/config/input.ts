@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { usageError } from "../usage.ts";
 
 /** Flags of `batuta config generate`. */

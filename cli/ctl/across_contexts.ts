@@ -2,16 +2,16 @@
 
 /** Prints a list from one server, or from the servers of several contexts. @module */
 
-import { CodedError, formatError } from "../../base/errors.ts";
-import { oneLine } from "../../base/words.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { oneLine } from "../../lib/base/words.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { usageError } from "../usage.ts";
 import { type ConnectOptions, withContextState, withState } from "./connect.ts";
 import { type Contexts, getContext, readContexts } from "./login/contexts.ts";
 import type { OutputOptions } from "./output/formats.ts";
 import { printRows, type Row } from "./output/rows.ts";
 import { readList } from "./usage.ts";
-import type { Channel } from "../../rpc/client.ts";
+import type { Channel } from "../../lib/rpc/client.ts";
 
 /** The options that select the servers of a list. */
 export interface ContextsOptions extends ConnectOptions {

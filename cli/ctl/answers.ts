@@ -3,9 +3,9 @@
 /** Reads and watches the answers that the server derives: explanations, availability, progress. @module */
 
 import { create, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResource } from "../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import {
   type ClusterProgress,
   ClusterProgressSchema,
@@ -17,7 +17,7 @@ import {
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
-import { type Channel, createClient } from "../../rpc/client.ts";
+import { type Channel, createClient } from "../../lib/rpc/client.ts";
 import { type Frames, framesOf, keepOpen } from "./live_view.ts";
 
 /** A connection to the server. */

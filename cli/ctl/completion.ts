@@ -10,9 +10,9 @@
  */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { shellWord } from "../../base/shell.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResources } from "../../cosi/typed.ts";
+import { shellWord } from "../../lib/base/shell.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { readContexts } from "./login/contexts.ts";
 import { listDefinitions, matchType, shortNameOf } from "./resource/type_names.ts";

@@ -2,8 +2,8 @@
 
 /** Asks the user to confirm a destructive command. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { oneLine } from "../../base/words.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { oneLine } from "../../lib/base/words.ts";
 import { sanitize } from "../output_write.ts";
 import { findTerminal, peekInput } from "../terminal.ts";
 import type { Terminal } from "../terminal_access.ts";

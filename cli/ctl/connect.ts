@@ -7,15 +7,15 @@
  */
 
 import type { Signer } from "../../access/signature/signer.ts";
-import { CodedError, codeOf, detailOf } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { decodeLeniently } from "../../lang/text_encoding.ts";
+import { CodedError, codeOf, detailOf } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { decodeLeniently } from "../../lib/lang/text_encoding.ts";
 import {
   type Endpoint,
   parseEndpoint,
@@ -39,7 +39,7 @@ async function dial(endpoint: Endpoint, ca: string | undefined, signal: AbortSig
   const { hostname, port, secure } = endpoint;
   const stream: ByteStream = await dialTcp({ hostname, port, signal });
   if (!secure) return stream;
-  const { wrapTlsClient } = await import("../../rpc/stream/tls.ts");
+  const { wrapTlsClient } = await import("../../lib/rpc/stream/tls.ts");
   const { isIP } = await import("node:net");
   return await wrapTlsClient(stream, {
     ...(isIP(hostname) === 0 ? { serverName: hostname } : { verifyAddress: hostname }),

@@ -2,8 +2,8 @@
 
 /** Lets the user edit a text in `$VISUAL` or `$EDITOR`. @module */
 
-import { childEnvironment } from "../../base/child_environment.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
+import { childEnvironment } from "../../lib/base/child_environment.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { readText } from "../input_file.ts";
 import { editorLaunch, editorOf, HOST } from "../platform.ts";
 import { usageError } from "../usage.ts";

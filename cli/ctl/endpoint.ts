@@ -2,7 +2,7 @@
 
 /** Chooses the server that `batuta ctl` calls. @module */
 
-import { formatHostPort } from "../../lang/host_port.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { usageError } from "../usage.ts";
 import { getContext, readContexts } from "./login/contexts.ts";
 import { findKeyVariable } from "./login/credentials.ts";

@@ -27,9 +27,9 @@ export function kubernetesReleaseCommand(): CommandUnknownOpts {
 
 async function runRelease(word: string, withdrawn: boolean, options: ConnectOptions) {
   const { withState } = await import("./connect.ts");
-  const { systemClock } = await import("../../base/clock.ts");
-  const { CodedError } = await import("../../base/errors.ts");
-  const { findResource, putResource } = await import("../../cosi/typed.ts");
+  const { systemClock } = await import("../../lib/base/clock.ts");
+  const { CodedError } = await import("../../lib/base/errors.ts");
+  const { findResource, putResource } = await import("../../lib/cosi/typed.ts");
   const { KubernetesRelease } = await import("../../resources/kubernetes/kubernetes_release.ts");
   const { KubernetesVersion } = await import("../../resources/kubernetes/upgrade.ts");
   const id = word.trim().replace(/^v/i, "");

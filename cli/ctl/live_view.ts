@@ -2,12 +2,12 @@
 
 /** Watches several resource types at once, for commands that show live progress. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { backoffMs } from "../../base/retry.ts";
-import type { LiveView, Ref, Resource, ResourceType } from "../../cosi/resource.ts";
-import type { Selection, State, StateEvent } from "../../cosi/state/state.ts";
-import { decoded } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
+import type { LiveView, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import type { Selection, State, StateEvent } from "../../lib/cosi/state/state.ts";
+import { decoded } from "../../lib/cosi/typed.ts";
 
 const BACKOFF = { initialMs: 100, maximumMs: 2_000 };
 

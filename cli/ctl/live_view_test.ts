@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
-import { createState, openState } from "../../cosi/state/core.ts";
-import { type State } from "../../cosi/state/state.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
+import { createState, openState } from "../../lib/cosi/state/core.ts";
+import { type State } from "../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { followTypes, waitFor } from "./live_view.ts";
 

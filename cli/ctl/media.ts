@@ -41,11 +41,11 @@ export function mediaCommand(): CommandUnknownOpts {
 
 async function runMedia(talosVersion: string, options: MediaOptions): Promise<void> {
   const { withState } = await import("./connect.ts");
-  const { createClient } = await import("../../rpc/client.ts");
+  const { createClient } = await import("../../lib/rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token/join_token.ts");
   const { requestImage } = await import("../../resources/media/image_request.ts");
-  const { findResource } = await import("../../cosi/typed.ts");
+  const { findResource } = await import("../../lib/cosi/typed.ts");
   const { OfferedTalosVersion } = await import("../../resources/talos/talos_version.ts");
   const { print } = await import("./output/print.ts");
   await withState(options, async (state, channel) => {

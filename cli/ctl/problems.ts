@@ -2,10 +2,10 @@
 
 /** Reads the server's list of open problems, for lists and statuses. @module */
 
-import { codeOf } from "../../base/errors.ts";
-import { listedNames, oneLine } from "../../base/words.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { listedNames, oneLine } from "../../lib/base/words.ts";
 import type { Obstacle, Update } from "../../proto/gen/batuta/view_pb.ts";
-import type { Channel } from "../../rpc/client.ts";
+import type { Channel } from "../../lib/rpc/client.ts";
 import { ask } from "./answers.ts";
 
 /** A list also works with an older server, and for a caller who may open no further watch. */

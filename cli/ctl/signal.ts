@@ -6,7 +6,7 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { HOST, stopSignals } from "../platform.ts";
 
 /** Runs `work` until it ends or until a signal stops it, which is not an error. */

@@ -3,7 +3,7 @@
 /** `batuta ctl support`: downloads the support bundle of a cluster. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { replacePrivateFile } from "../replace_file.ts";
 import { serverCommand } from "./options.ts";
@@ -27,7 +27,7 @@ export function supportCommand(): CommandUnknownOpts {
 
 async function runSupport(cluster: string, options: SupportOptions): Promise<void> {
   const { withState } = await import("./connect.ts");
-  const { createClient } = await import("../../rpc/client.ts");
+  const { createClient } = await import("../../lib/rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { encryptFor: encryptionRecipients = [] } = options;
   const encrypt = encryptionRecipients.length > 0;

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
-import type { LabelQuery } from "../../cosi/state/label_query.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import type { LabelQuery } from "../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import { usageError } from "../usage.ts";
-import { parseDuration } from "../../lang/duration.ts";
-import type { Selection } from "../../cosi/state/state.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
+import type { Selection } from "../../lib/cosi/state/state.ts";
 
 /** Reads a label selector of the command line. */
 export function readSelector(selector: string): LabelQuery {

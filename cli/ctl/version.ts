@@ -3,7 +3,7 @@
 /** `batuta ctl version`: prints the versions of this client and of the server. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { serverOf } from "./endpoint.ts";
 import { readingCommand } from "./options.ts";
@@ -18,7 +18,7 @@ async function runVersion(
   if (!isData(output)) console.log(`Client: ${VERSION}`);
   if (options.client) return print(output, { client: VERSION }, () => "");
   const { withState } = await import("./connect.ts");
-  const { findResources } = await import("../../cosi/typed.ts");
+  const { findResources } = await import("../../lib/cosi/typed.ts");
   const { SysVersion } = await import("../../resources/system/server.ts");
   const [found] = await withState(options, (state) => findResources(state, SysVersion));
   // Omni's clients read this field, so it starts with the version of the Omni API.

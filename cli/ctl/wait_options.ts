@@ -8,7 +8,7 @@
  */
 
 import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { serverCommand } from "./options.ts";
 

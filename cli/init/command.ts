@@ -3,13 +3,13 @@
 /** `batuta init`: sets up a new server. @module */
 
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
 import { usageError } from "../usage.ts";
 import { PORTS } from "./config_text.ts";
 import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
 import { type Layout, layoutOf } from "./layout.ts";
-import { DISTRIBUTIONS } from "../../lang/distribution.ts";
+import { DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 import { chooseSettings, type Flags, type Settings } from "./settings.ts";
 
 interface InitOptions extends Flags {

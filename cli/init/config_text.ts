@@ -4,9 +4,9 @@
 
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { classifyHost } from "../../lang/config/address.ts";
-import { DISTRIBUTIONS } from "../../lang/distribution.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
+import { DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { RECOMMENDED_SETTINGS } from "../../resources/system/recommended_settings.ts";
 import { setConfigKeys } from "../config_edit.ts";
 import { type Layout, SCHEMA_FILE } from "./layout.ts";

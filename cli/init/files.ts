@@ -4,7 +4,7 @@
 
 import { lchownSync } from "node:fs";
 import { join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { createRecoveryKey } from "../backup.ts";
 import { renderSchema } from "../schema.ts";
 import { type RecoveryKeys, renderConfig } from "./config_text.ts";

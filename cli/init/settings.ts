@@ -3,8 +3,8 @@
 /** The choices of `batuta init`: taken from flags, asked on a terminal, or defaults. @module */
 
 import { isIP } from "node:net";
-import { CodedError } from "../../base/errors.ts";
-import { type DistributionId, DISTRIBUTIONS } from "../../lang/distribution.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type DistributionId, DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 
 /** The flags that hold choices. */
 export interface Flags {

@@ -2,9 +2,9 @@
 
 /** Implements the commands `keeper run`, `init`, `rotate-key` and `check`. @module */
 
-import { CodedError, formatError } from "../../base/errors.ts";
-import { createLogger, silentLogger } from "../../base/log.ts";
-import { shellWord } from "../../base/shell.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { createLogger, silentLogger } from "../../lib/base/log.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 import type { KeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { startHeapTrimming } from "../heap_trim.ts";
 import { readText } from "../input_file.ts";

@@ -8,12 +8,12 @@
  */
 
 import { join } from "node:path";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import converge from "../../docs/examples/notice/scenario/converge/main.yml" with { type: "text" };
 import create from "../../docs/examples/notice/scenario/create/main.yml" with { type: "text" };
 import manifest from "../../docs/examples/notice/service.yml" with { type: "text" };
-import { shellWord } from "../../base/shell.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 import { findEntry } from "../soul/folders.ts";
 import { KeeperClient } from "../soulctl/client.ts";
 import { soulctlCommand } from "../soulctl/command.ts";

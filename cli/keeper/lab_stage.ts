@@ -8,10 +8,10 @@
  */
 
 import { join } from "node:path";
-import { freePort, startChild } from "../../base/child.ts";
-import { CodedError } from "../../base/errors.ts";
+import { freePort, startChild } from "../../lib/base/child.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Services } from "../../lab/services/services.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { mergeDeeply } from "../../soulstack/destiny/value.ts";
 import { ownArguments, ownEnvironment } from "../soul/agent_process.ts";
 

@@ -3,8 +3,8 @@
 /** Ends `keeper init --setup`: saves the operator's login, and prints the next commands. @module */
 
 import { X509Certificate } from "node:crypto";
-import { shellWord } from "../../base/shell.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
+import { shellWord } from "../../lib/base/shell.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import type { KeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { readText } from "../input_file.ts";
 import { saveFirstLogin } from "../soulctl/credentials.ts";

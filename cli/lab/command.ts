@@ -3,7 +3,7 @@
 /** `batuta lab`: runs a server with emulated machines, to try Batuta without hardware. @module */
 
 import { Command, InvalidArgumentError, Option } from "commander";
-import { DISTRIBUTION_IDS } from "../../lang/distribution.ts";
+import { DISTRIBUTION_IDS } from "../../lib/lang/distribution.ts";
 import { collect } from "../repeated_option.ts";
 import { ALT_VERSIONS, TALOS_VERSIONS } from "./config.ts";
 import type { LabOptions } from "./run.ts";

@@ -7,9 +7,9 @@
  */
 
 import { join } from "node:path";
-import { freePort } from "../../base/child.ts";
-import { CodedError, ifExists } from "../../base/errors.ts";
-import type { DistributionId } from "../../lang/distribution.ts";
+import { freePort } from "../../lib/base/child.ts";
+import { CodedError, ifExists } from "../../lib/base/errors.ts";
+import type { DistributionId } from "../../lib/lang/distribution.ts";
 
 /** The directory and the server configuration of a lab. */
 export interface LabSetup {

@@ -2,7 +2,7 @@
 
 /** Chooses between the emulated Kubernetes API and real Kubernetes programs. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { keepPermissions, permissionsOf } from "../permissions.ts";
 
 /** The binaries of a real Kubernetes control plane. */

@@ -2,8 +2,8 @@
 
 /** Waits until `kubectl get nodes` has something to show. @module */
 
-import type { Clock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 
 /** Lists the Nodes of a cluster through the server's tunnel. */
 export type ListNodes = (signal: AbortSignal) => Promise<readonly { readonly isReady: boolean }[]>;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { untilNodeIsReady } from "./ready_nodes.ts";
 
 Deno.test("the lab waits while the API fails, lists no Node, or lists none that is ready", async () => {

@@ -8,7 +8,7 @@
  */
 
 import { join } from "node:path";
-import { ifExists } from "../../base/errors.ts";
+import { ifExists } from "../../lib/base/errors.ts";
 import type { FleetThread } from "../../lab/fleet/thread.ts";
 
 /**

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { escapeControls } from "../../base/control_characters.ts";
+import { escapeControls } from "../../lib/base/control_characters.ts";
 import { describeChanges, type LabStatus, renderTable } from "./status.ts";
 
 /** Displays the lab's status and messages. */

@@ -3,8 +3,8 @@
 /** `batuta lab --standalone`: a self-managed cluster beside the lab's server. @module */
 
 import { join } from "node:path";
-import type { Logger } from "../../base/log.ts";
-import { shellWord } from "../../base/shell.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 import type { KubernetesPrograms } from "./kubernetes.ts";
 
 /** The cluster, and the file with which clients reach it. */

@@ -2,7 +2,7 @@
 
 /** Formats the status of the lab's machines and clusters for the terminal. @module */
 
-import { shellWord } from "../../base/shell.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 
 /** The status of a machine, as the server reports it. */
 export interface LabMachine {

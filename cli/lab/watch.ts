@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { LiveView } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import type { LiveView } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
@@ -15,7 +15,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineStatus, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { LabStatus } from "./status.ts";
 import { followTypes } from "../ctl/live_view.ts";
-import { wordsOf } from "../../base/words.ts";
+import { wordsOf } from "../../lib/base/words.ts";
 
 /** Watches until the signal aborts and calls back with the whole status after each change. */
 export async function watchLab(

@@ -3,7 +3,7 @@
 /** Defines the arguments and options of `soulctl ssh`. @module */
 
 import { Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { AdHocOptions } from "./ad_hoc.ts";
 import { outputOption } from "./apply_command.ts";
 import { addHostOptions } from "./host_options.ts";

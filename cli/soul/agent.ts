@@ -3,8 +3,8 @@
 /** Sends requests to one agent process, on this host or over SSH. @module */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
 import type { ApplyRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
 import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";

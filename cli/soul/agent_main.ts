@@ -7,7 +7,7 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { sanitizeConsole } from "../output_write.ts";
 import { serveSession } from "./agent_session.ts";
 

@@ -8,7 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { childEnvironment } from "../../base/child_environment.ts";
+import { childEnvironment } from "../../lib/base/child_environment.ts";
 import { PERMISSIONS } from "../runtime_flags.js";
 
 /** Environment variables needed to find programs, proxies, CAs and the runtime's libraries. */

@@ -3,7 +3,7 @@
 /** Finds the test cases below a folder, and runs each against its service or destiny. @module */
 
 import { basename, dirname, join, relative, resolve } from "node:path";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { MIGRATION_CASE, readCase, RENDER_CASE } from "../../soulstack/destiny/cases/case_file.ts";
 import { checkMigrationCase, checkRenderCase } from "../../soulstack/destiny/cases/check_case.ts";
 import type { Subject } from "../../soulstack/destiny/cases/render_case.ts";

@@ -8,9 +8,9 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { childEnvironment } from "../../base/child_environment.ts";
-import { CodedError, detailOf, formatError } from "../../base/errors.ts";
-import { VERSION } from "../../base/version.ts";
+import { childEnvironment } from "../../lib/base/child_environment.ts";
+import { CodedError, detailOf, formatError } from "../../lib/base/errors.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
 import {
   type AgentConnection,

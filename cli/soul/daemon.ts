@@ -7,8 +7,8 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
-import { createLogger } from "../../base/log.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { createLogger } from "../../lib/base/log.ts";
 import { parseSid } from "../../soulstack/destiny/modules/sid.ts";
 import { startHeapTrimming } from "../heap_trim.ts";
 import { readText } from "../input_file.ts";

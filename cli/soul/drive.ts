@@ -2,7 +2,7 @@
 
 /** Executes a run on connected agents, and cancels it on a signal. @module */
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import type { TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
 import type { HostRequest } from "../../soulstack/destiny/plan/host_progress.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";

@@ -8,7 +8,7 @@
  */
 
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { isRoot } from "../../soulstack/destiny/lint/lint.ts";
 import { listDependencies } from "../../soulstack/destiny/source/definition.ts";
 import { type Files, Sources } from "../../soulstack/destiny/source/sources.ts";

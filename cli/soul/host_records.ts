@@ -11,7 +11,7 @@ import { createHash } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { JsonObject } from "@bufbuild/protobuf";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type { RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import type { PendingTasks } from "../../soulstack/destiny/plan/pending.ts";
 import { HOST, inHome } from "../platform.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
-import { isMap, type Value, type ValueMap } from "../../lang/template/values.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { isMap, type Value, type ValueMap } from "../../lib/lang/template/values.ts";
 import { type Node, parseDocument } from "../../soulstack/destiny/document/node.ts";
 import { Secrets } from "../../soulstack/destiny/secrets.ts";
 import { mapOf } from "../../soulstack/destiny/value.ts";

@@ -3,7 +3,7 @@
 /** Reads Ansible inventories from disk, with their `host_vars` and `group_vars` folders. @module */
 
 import { dirname, join } from "node:path";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import type { Warn } from "../../soulstack/hosts/host_settings.ts";
 import { readIniInventory } from "../../soulstack/hosts/ini.ts";
 import {

@@ -8,7 +8,7 @@
  */
 
 import { relative } from "node:path";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { Findings, SourceError, suggest } from "../../soulstack/destiny/finding.ts";
 import { lint } from "../../soulstack/destiny/lint/lint.ts";
 import type { Member, Operation, Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";

@@ -2,7 +2,7 @@
 
 /** Reads the executables of plug-ins with the user's own `git`, for the agents of `soulctl`. @module */
 
-import { childEnvironment } from "../../base/child_environment.ts";
+import { childEnvironment } from "../../lib/base/child_environment.ts";
 import type { PluginRequest, RenderedTask } from "../../proto/gen/soul/keeper_pb.ts";
 import { processOf } from "./child_process.ts";
 

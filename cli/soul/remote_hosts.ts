@@ -2,7 +2,7 @@
 
 /** Connects to all hosts of `soulctl apply` before any of them is changed. @module */
 
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { memoize } from "../../soulstack/destiny/memoize.ts";
 import type { Member } from "../../soulstack/destiny/plan/plan.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";

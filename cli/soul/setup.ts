@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { setConfigKeys } from "../config_edit.ts";
 import { readText } from "../input_file.ts";
 import { replacePrivateFile } from "../replace_file.ts";

@@ -7,8 +7,8 @@
  */
 
 import { dirname } from "node:path";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { isMap, type ValueMap } from "../../lang/template/values.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { isMap, type ValueMap } from "../../lib/lang/template/values.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
 import { toJson } from "../../soulstack/destiny/value.ts";

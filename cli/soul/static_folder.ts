@@ -3,7 +3,7 @@
 /** Lists a `files/` folder on disk. The content of a file is read when a task needs it. @module */
 
 import { join, relative } from "node:path";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import {
   listStaticFiles,
   type Repository,

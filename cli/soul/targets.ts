@@ -2,8 +2,8 @@
 
 /** Resolves `--host`, `--inventory` and `--limit` to hosts with their connection settings. @module */
 
-import { CodedError, formatError } from "../../base/errors.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import {
   covensOf,
   type HostSettings,

@@ -3,8 +3,8 @@
 /** Subcommands for ad-hoc commands, batch jobs and schedules. @module */
 
 import { InvalidArgumentError, type Option } from "commander";
-import { CodedError } from "../../base/errors.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { contractOf, contractOfDestiny } from "./run_verbs.ts";
 import {

@@ -3,9 +3,9 @@
 /** The HTTP client for the Keeper's REST API. @module */
 
 import { once } from "node:events";
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
-import { createHttpClient, fetchStream } from "../../base/http_client.ts";
-import { oneLine } from "../../base/words.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
+import { createHttpClient, fetchStream } from "../../lib/base/http_client.ts";
+import { oneLine } from "../../lib/base/words.ts";
 
 /** A JSON object. */
 export type Fields = Record<string, unknown>;

@@ -3,7 +3,7 @@
 /** Defines `batuta soulctl`, the command-line client for Soul Stack operators. @module */
 
 import { Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import { collect } from "../repeated_option.ts";
 import { adHocCommand } from "../soul/ad_hoc_command.ts";
 import { applyCommand } from "../soul/apply_command.ts";

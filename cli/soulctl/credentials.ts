@@ -8,9 +8,9 @@
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { formatError } from "../../base/errors.ts";
-import { isSafeUrl } from "../../lang/config/address.ts";
-import { parseWebUrl } from "../../lang/config/values.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { isSafeUrl } from "../../lib/lang/config/address.ts";
+import { parseWebUrl } from "../../lib/lang/config/values.ts";
 import { readText } from "../input_file.ts";
 import { HOST, ownConfigFile } from "../platform.ts";
 import { replacePrivateFile } from "../replace_file.ts";

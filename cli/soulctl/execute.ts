@@ -7,10 +7,10 @@
  * @module
  */
 
-import { codeOf, formatError } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
-import { listedNames } from "../../base/words.ts";
-import type { Value } from "../../lang/template/values.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { listedNames } from "../../lib/base/words.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
 import { SourceError } from "../../soulstack/destiny/finding.ts";
 import { fitsJson, type Json, toJson } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";

@@ -2,10 +2,10 @@
 
 /** Streams the events of a run until it ends, and reconnects if the Keeper restarts. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
-import { oneLine } from "../../base/words.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { oneLine } from "../../lib/base/words.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { printLines, printReply } from "./output.ts";
 

@@ -2,9 +2,9 @@
 
 /** Follows a batch job until it ends, and prints the result of each target in order. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { printLines, printReply } from "./output.ts";
 

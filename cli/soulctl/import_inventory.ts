@@ -8,9 +8,9 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { redactTree } from "../../base/redact_tree.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { redactTree } from "../../lib/base/redact_tree.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { fitsJson, toJson } from "../../soulstack/destiny/value.ts";
 import {
   covensOf,

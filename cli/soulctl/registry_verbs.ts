@@ -2,7 +2,7 @@
 
 /** Subcommands for hosts, services, providers and profiles. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { parseTraitChange } from "./traits.ts";
 import {
   integerOption,

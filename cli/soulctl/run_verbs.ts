@@ -2,7 +2,7 @@
 
 /** Subcommands for incarnations, their runs, and pushes. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { parseTraitChange } from "./traits.ts";
 import {

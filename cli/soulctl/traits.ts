@@ -2,7 +2,7 @@
 
 /** Parses the arguments of the subcommands that change traits (key-value attributes). @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Fields } from "./client.ts";
 
 /** Returns the request fields for `remove KEY…`, or for another mode with `KEY=VALUE…`. */

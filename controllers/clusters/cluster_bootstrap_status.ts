@@ -18,7 +18,7 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import {
   type ActOptions,
   type FactsOf,
@@ -26,12 +26,12 @@ import {
   many,
   one,
   type ReaderOf,
-} from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Reason } from "../../base/reason.ts";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
+} from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { startHarness } from "../../cosi/testing.ts";
+import { startHarness } from "../../lib/cosi/testing.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
@@ -12,7 +12,7 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { clusterBootstrapStatusController } from "./cluster_bootstrap_status.ts";
 import { NO_BACKUPS } from "./backup/testing.ts";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 
 const CONTROLLER = "cluster.ClusterBootstrapStatusController";
 const CLUSTER = { [LABEL_CLUSTER]: "c" };

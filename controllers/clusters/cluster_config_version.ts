@@ -9,11 +9,11 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { every, type FactsOf, first, named, one, quiet } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { every, type FactsOf, first, named, one, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";

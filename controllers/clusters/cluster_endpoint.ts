@@ -2,10 +2,10 @@
 
 /** Lists the tunnel addresses of a cluster's control planes. @module */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import { type FactsOf, many } from "../../cosi/inputs.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import { type FactsOf, many } from "../../lib/cosi/inputs.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { sh } from "../../base/shell.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one, parent, quiet } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import { refOf, type Resource } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, one, parent, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import { refOf, type Resource } from "../../lib/cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { formatIp } from "../../lang/ip.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, many, one } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import {

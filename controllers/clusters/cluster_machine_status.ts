@@ -11,12 +11,12 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../base/clock.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { derived, type FactsOf, first, many, one, outside } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { derived, type FactsOf, first, many, one, outside } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, fail, match, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { fakeResource, startHarness } from "../../cosi/testing.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { fakeResource, startHarness } from "../../lib/cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";

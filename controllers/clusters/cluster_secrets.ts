@@ -6,11 +6,11 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import { type Clock, validityOf } from "../../base/clock.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, one } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import { type Clock, validityOf } from "../../lib/base/clock.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import {
   ClusterConfigVersion,

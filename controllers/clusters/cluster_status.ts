@@ -7,10 +7,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, group, many, one, readInputs, unread } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, group, many, one, readInputs, unread } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import {
   ClusterStatusSpec_Phase as Phase,
   MachineSetPhase,

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { one, outside } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { one, outside } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER_UUID } from "../../resources/labels.ts";

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { Resource, SpecOf } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, many, one } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { Resource, SpecOf } from "../../lib/cosi/resource.ts";
 import {
   ConditionType,
   ControlPlaneStatusSpec_Condition_Severity as Severity,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../cosi/testing.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
 import {
   ControlPlaneStatusSpec_Condition_Severity as Severity,
   ControlPlaneStatusSpec_Condition_Status as Status,

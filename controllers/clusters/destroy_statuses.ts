@@ -6,11 +6,11 @@
  * @module
  */
 
-import { sh } from "../../base/shell.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { many, unread } from "../../cosi/inputs.ts";
-import type { PlanMany } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { many, unread } from "../../lib/cosi/inputs.ts";
+import type { PlanMany } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterDestroyStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { lookup, one, type ReaderOf, unread } from "../../cosi/inputs.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { lookup, one, type ReaderOf, unread } from "../../lib/cosi/inputs.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { isDetaching, isImporting } from "../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import type { Resource } from "../../cosi/resource.ts";
-import { fakeResource } from "../../cosi/testing.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
 import { FeaturesConfig } from "../../resources/system/server.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";

@@ -9,10 +9,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { every, type FactsOf, type Input, many, one, quiet } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { every, type FactsOf, type Input, many, one, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint, LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource, startHarness } from "../../cosi/testing.ts";
+import { fakeResource, startHarness } from "../../lib/cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint, LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";

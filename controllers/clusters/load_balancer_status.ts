@@ -7,10 +7,10 @@
  */
 
 import type { BalancerEntry, BalancerHealth } from "../../balancer/balancer.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one, outside } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, one, outside } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import {
   LoadBalancerConfig,

@@ -11,8 +11,8 @@
  * @module
  */
 
-import type { Reason } from "../../base/reason.ts";
-import type { Metadata, Resource } from "../../cosi/resource.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import type { Metadata, Resource } from "../../lib/cosi/resource.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_VOLUME_FAILURE } from "../../resources/labels.ts";

@@ -8,10 +8,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one, parent, siblings } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, many, one, parent, siblings } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { MachineSetPhase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one } from "../../cosi/inputs.ts";
-import type { PlanMany } from "../../cosi/plan.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, many, one } from "../../lib/cosi/inputs.ts";
+import type { PlanMany } from "../../lib/cosi/plan.ts";
 import {
   KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
   MachineUpgradeStatusSpec_Phase as MachinePhase,

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { derived, type Input, many, one } from "../../cosi/inputs.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import { derived, type Input, many, one } from "../../lib/cosi/inputs.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import { writableAccess } from "../../resources/access.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

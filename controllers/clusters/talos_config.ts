@@ -7,11 +7,11 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { derived, type FactsOf, one, outside } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import { type Clock, validityOf } from "../../base/clock.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { derived, type FactsOf, one, outside } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import { type Clock, validityOf } from "../../lib/base/clock.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { startHarness } from "../../cosi/testing.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { startHarness } from "../../lib/cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterDestroyStatus, ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";

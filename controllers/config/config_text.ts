@@ -3,7 +3,7 @@
 /** Parses and redacts machine configurations. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
 import { hashSecrets, type SecretHashes } from "../../talos/config/effects/secret_hashes.ts";
 import { readSettings } from "../../talos/config/effects/settings.ts";

@@ -9,7 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
 import {
   type LastConfigChange,
   LastConfigChangeSchema,

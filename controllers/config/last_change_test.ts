@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../cosi/testing.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { describeLastChange } from "./last_change.ts";
 

@@ -2,8 +2,8 @@
 
 /** Inputs that read the site settings. Revisions and their secrets never change. @module */
 
-import { derived, every, first, follow, type Input, one, parent } from "../../cosi/inputs.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { derived, every, first, follow, type Input, one, parent } from "../../lib/cosi/inputs.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

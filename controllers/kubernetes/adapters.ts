@@ -2,8 +2,8 @@
 
 /** The external dependencies of the Kubernetes controllers. @module */
 
-import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
-import type { ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
+import type { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
+import type { ManifestApi } from "../../adapters/kubernetes/manifests/manifest_api.ts";
 import type { DiscoveryServices } from "../../talos/discovery.ts";
 import type { KubernetesCalls } from "../../talos/kubernetes_calls.ts";
 import type { GroupPorts } from "./manifests/group_pass.ts";

@@ -8,15 +8,15 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { listedNames } from "../../base/words.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one, outside, quiet } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { ClusterWatches, ObservedCluster } from "../../kubernetes/cluster_watches.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { listedNames } from "../../lib/base/words.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, one, outside, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import type { ClusterWatches, ObservedCluster } from "../../adapters/kubernetes/cluster_watches.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
   ClusterKubernetesNodes,

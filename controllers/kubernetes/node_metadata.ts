@@ -10,9 +10,9 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { codeOf, formatError } from "../../base/errors.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import {
   type FactsOf,
   group,
@@ -22,11 +22,14 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../cosi/inputs.ts";
-import { type Plan, type Wait, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { LabelsAndTaints, NodeMetadataCalls } from "../../kubernetes/node_metadata.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+} from "../../lib/cosi/inputs.ts";
+import { type Plan, type Wait, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type {
+  LabelsAndTaints,
+  NodeMetadataCalls,
+} from "../../adapters/kubernetes/node_metadata.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";

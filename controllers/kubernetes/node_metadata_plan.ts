@@ -9,10 +9,10 @@
  * @module
  */
 
-import type { Reason } from "../../base/reason.ts";
-import type { Wait, Write } from "../../cosi/plan.ts";
-import type { LabelsAndTaints } from "../../kubernetes/node_metadata.ts";
-import { asText, type Tree } from "../../kubernetes/objects.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import type { Wait, Write } from "../../lib/cosi/plan.ts";
+import type { LabelsAndTaints } from "../../adapters/kubernetes/node_metadata.ts";
+import { asText, type Tree } from "../../adapters/kubernetes/objects.ts";
 import type { MachineDisruptionSpec } from "../../proto/gen/batuta/disruption_pb.ts";
 import type { NodeMetadataStatus } from "../../resources/kubernetes/nodes.ts";
 import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";

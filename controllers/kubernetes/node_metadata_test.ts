@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { startHarness } from "../../cosi/testing.ts";
-import type { Content } from "../../cosi/typed.ts";
-import type { LabelsAndTaints } from "../../kubernetes/node_metadata.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { startHarness } from "../../lib/cosi/testing.ts";
+import type { Content } from "../../lib/cosi/typed.ts";
+import type { LabelsAndTaints } from "../../adapters/kubernetes/node_metadata.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";

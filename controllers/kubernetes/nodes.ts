@@ -2,9 +2,9 @@
 
 /** Lists the Kubernetes node names of a cluster's machines. @module */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { many } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { many } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterKubernetesNodes } from "../../resources/kubernetes/nodes.ts";
 import { KubernetesSession } from "../../resources/kubernetes/session.ts";

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { one, quiet } from "../../cosi/inputs.ts";
-import { type Plan, wait } from "../../cosi/plan.ts";
-import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { one, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../lib/cosi/plan.ts";
+import type { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
   LoadBalancerConfig,

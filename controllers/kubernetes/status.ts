@@ -6,10 +6,10 @@
  * @module
  */
 
-import { defineCollector } from "../../cosi/collector.ts";
-import type { Controller } from "../../cosi/controller.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { defineCollector } from "../../lib/cosi/collector.ts";
+import type { Controller } from "../../lib/cosi/controller.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Found } from "../../cosi/inputs.ts";
-import { type Wait, wait } from "../../cosi/plan.ts";
+import type { Found } from "../../lib/cosi/inputs.ts";
+import { type Wait, wait } from "../../lib/cosi/plan.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";

@@ -2,7 +2,7 @@
 
 /** The input and action types of the controller that applies machine configurations. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import type { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { StoredAccount } from "../../proto/gen/batuta/account_pb.ts";
 import type { ApplyChangesReply, ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";

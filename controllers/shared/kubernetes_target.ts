@@ -6,11 +6,11 @@
  * @module
  */
 
-import { Secret } from "../../base/redact.ts";
-import { lookup, type ReaderOf } from "../../cosi/inputs.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import { lookup, type ReaderOf } from "../../lib/cosi/inputs.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { bundleOfSecrets } from "../../talos/config/secrets/bundle.ts";
 
 /** The inputs of a controller whose `gather` calls {@linkcode findKubernetesTarget}. */

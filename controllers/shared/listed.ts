@@ -2,7 +2,7 @@
 
 /** Formats short lists of names for messages. @module */
 
-import { listedNames } from "../../base/words.ts";
+import { listedNames } from "../../lib/base/words.ts";
 
 /** The first few IDs, for a message. */
 export function listed(

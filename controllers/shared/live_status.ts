@@ -9,8 +9,8 @@
  * @module
  */
 
-import { derived, first, many, one } from "../../cosi/inputs.ts";
-import type { SpecOf } from "../../cosi/resource.ts";
+import { derived, first, many, one } from "../../lib/cosi/inputs.ts";
+import type { SpecOf } from "../../lib/cosi/resource.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";

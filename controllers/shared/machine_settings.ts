@@ -2,8 +2,8 @@
 
 /** Reads the settings of a machine, as a controller input or from the state. @module */
 
-import { derived, one, parent } from "../../cosi/inputs.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { derived, one, parent } from "../../lib/cosi/inputs.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { type Settings, settingsOf } from "../../resources/cluster/settings.ts";

@@ -11,8 +11,8 @@
  * @module
  */
 
-import { derived, type FactsOf, lookup, one, readInputs } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import { derived, type FactsOf, lookup, one, readInputs } from "../../lib/cosi/inputs.ts";
+import type { Reader } from "../../lib/cosi/reader.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";

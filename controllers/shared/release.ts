@@ -8,9 +8,9 @@
  * @module
  */
 
-import { derived, many } from "../../cosi/inputs.ts";
-import { type Destroy, type Wait, wait } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { derived, many } from "../../lib/cosi/inputs.ts";
+import { type Destroy, type Wait, wait } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

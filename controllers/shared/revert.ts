@@ -2,10 +2,10 @@
 
 /** Decides what the revert of a change from the history writes. @module */
 
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { hasContent, newMetadata } from "../../cosi/typed.ts";
+import type { Metadata, ResourceType } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { hasContent, newMetadata } from "../../lib/cosi/typed.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD,

@@ -9,9 +9,9 @@
  * @module
  */
 
-import type { Found } from "../../cosi/inputs.ts";
-import type { Desired } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import type { Found } from "../../lib/cosi/inputs.ts";
+import type { Desired } from "../../lib/cosi/plan.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type ClusterSecretsSpec,

@@ -2,9 +2,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual } from "node:assert/strict";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import {
   ClusterSecretsSpecSchema,
   SecretRotationSpec_Component as Component,

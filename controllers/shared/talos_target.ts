@@ -18,9 +18,9 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../cosi/inputs.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { Secret } from "../../base/redact.ts";
+} from "../../lib/cosi/inputs.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";

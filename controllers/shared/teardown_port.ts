@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { CallOptions } from "../../cosi/plan.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { CallOptions } from "../../lib/cosi/plan.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 
 /** Marks resources for removal. */
 export interface TeardownPort {

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { parseCertificate } from "../../talos/config/secrets/pki.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 const EXTENDED_KEY_USAGE = "2.5.29.37";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";

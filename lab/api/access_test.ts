@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import {
   issueMachineServerCertificate,
   issueTalosClientCertificate,
 } from "../../talos/config/secrets/certificates.ts";
 import { createCa } from "../../talos/config/secrets/pki.ts";
 import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from "./access.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 
 const MACHINE = "machine.MachineService";
 

@@ -2,7 +2,7 @@
 
 /** A Talos API that hangs while the tunnel stays up. @module */
 
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import type { Boot } from "../boot/boot.ts";
 
 /** A connection that neither reads nor writes while the `apid` process of its machine is frozen. */

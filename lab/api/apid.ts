@@ -7,15 +7,15 @@
  * @module
  */
 
-import { andThen } from "../../base/awaitable.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import { andThen } from "../../lib/base/awaitable.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { ipv6Bytes, isTunnelAddress } from "../../link/addresses.ts";
-import type { Interceptor } from "../../rpc/grpc/call_observer.ts";
-import type { CallContext, Service, ServiceMethod } from "../../rpc/grpc/service.ts";
-import { createRpcServer, type RpcServer } from "../../rpc/server.ts";
-import type { IncomingStream } from "../../rpc/stream/stream.ts";
-import { type TlsStream, wrapTlsServer } from "../../rpc/stream/tls.ts";
+import type { Interceptor } from "../../lib/rpc/grpc/call_observer.ts";
+import type { CallContext, Service, ServiceMethod } from "../../lib/rpc/grpc/service.ts";
+import { createRpcServer, type RpcServer } from "../../lib/rpc/server.ts";
+import type { IncomingStream } from "../../lib/rpc/stream/stream.ts";
+import { type TlsStream, wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from "./access.ts";
 import { freezable } from "./api_hang.ts";
@@ -25,7 +25,7 @@ import { blocksServer } from "../network/server_access.ts";
 import type { MachineApi } from "../world.ts";
 import { findTarget, withForwarding } from "./forwarding.ts";
 import { clusterService } from "./cluster_service.ts";
-import { isIssuedBy } from "../../rpc/stream/client_certificate.ts";
+import { isIssuedBy } from "../../lib/rpc/stream/client_certificate.ts";
 import { imageService, lifecycleService } from "./lifecycle_service.ts";
 import { countCall } from "../machine_core.ts";
 import { machineService } from "./machine_service.ts";

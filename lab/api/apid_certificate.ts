@@ -7,13 +7,13 @@
  * @module
  */
 
-import { isAddress } from "../../lang/ip.ts";
+import { isAddress } from "../../lib/lang/ip.ts";
 import { SecurityService } from "../../proto/gen/talos/security_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { issueMachineServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import { type CertificateAndKey, createRequest } from "../../talos/config/secrets/pki.ts";
-import { backoffMs } from "../../base/retry.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
 import { dialFrom, verifyHost } from "../network/join.ts";

@@ -9,7 +9,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import {
   type ApplyConfigurationRequest,
   ApplyConfigurationRequest_Mode as Mode,
@@ -22,7 +22,7 @@ import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { countCall } from "../machine_core.ts";
 import { publishConfig } from "../network/network.ts";
 import { hasFullMaintenanceApi, isRecentTalos, NEWER_DOCUMENT } from "../versions.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
 import { notRegistered } from "../../talos/config/config_load.ts";
 import { parseDocuments } from "../../talos/config/documents.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";

@@ -3,9 +3,9 @@
 /** `ClusterService.HealthCheck`, the call behind `talosctl health`. @module */
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type ClusterInfo, ClusterService } from "../../proto/gen/talos/cluster_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { rolesOfCall } from "./access.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import { REAL_MS, scaled } from "../boot/timing.ts";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { reach, withMachine } from "../testing_machine.ts";
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b, 8);

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import type { Handlers } from "../../rpc/grpc/service.ts";
+import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { dialEtcd } from "../etcd/client.ts";
 import { leaveEtcd, ownEtcd } from "../etcd/member.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { CalledMethod } from "../../rpc/grpc/call_observer.ts";
-import type { CallContext, RawMethod, Service } from "../../rpc/grpc/service.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { CalledMethod } from "../../lib/rpc/grpc/call_observer.ts";
+import type { CallContext, RawMethod, Service } from "../../lib/rpc/grpc/service.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
 import type { PeerApi } from "../world.ts";

@@ -7,14 +7,14 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import {
   ImageService,
   LifecycleService,
   type LifecycleServiceInstallProgressSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { writeSystem } from "../boot/boot_entries.ts";
 import { systemDiskPath } from "../disk.ts";

@@ -2,7 +2,7 @@
 
 /** The calls of the Talos API that stream the kernel log, service logs and events. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { EventRequest } from "../../proto/gen/siderolink/events_pb.ts";
 import { ContainerDriver } from "../../proto/gen/talos/common_pb.ts";
 import type {
@@ -10,7 +10,7 @@ import type {
   LogsRequest,
   MachineService,
 } from "../../proto/gen/talos/machine_pb.ts";
-import type { Handlers } from "../../rpc/grpc/service.ts";
+import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { startErrorOf, versionOf } from "../kubernetes/components.ts";
 import { sandboxError } from "../kubernetes/containerd.ts";

@@ -2,14 +2,14 @@
 
 /** Talos's MachineService: configuration, power, META, services and files. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { ContainerdNamespace } from "../../proto/gen/talos/common_pb.ts";
 import {
   MachineService,
   RebootRequest_Mode,
   type ResetRequest,
 } from "../../proto/gen/talos/machine_pb.ts";
-import { type Handlers, implementService, type Service } from "../../rpc/grpc/service.ts";
+import { type Handlers, implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { applyTo } from "../boot/activate.ts";
 import { applyConfiguration } from "./apply.ts";
 import type { Boot } from "../boot/boot.ts";

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { type Logger, silentLogger } from "../../base/log.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { type Logger, silentLogger } from "../../lib/base/log.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { reach, withMachine } from "../testing_machine.ts";
 
 const VERSION = `/${MachineService.typeName}/${MachineService.method.version.name}`;

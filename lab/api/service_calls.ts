@@ -3,9 +3,9 @@
 /** The calls of the machine API that list, start and stop services. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import type { Handlers } from "../../rpc/grpc/service.ts";
+import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import type { Boot, ServiceStatus } from "../boot/boot.ts";
 
 type Operation = "start" | "stop" | "restart";

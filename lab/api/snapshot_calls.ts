@@ -7,9 +7,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { BootstrapRequest, MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import type { Handlers } from "../../rpc/grpc/service.ts";
+import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import type { Upload } from "../etcd/content.ts";
 import { bootstrapEtcd, ownEtcd } from "../etcd/member.ts";

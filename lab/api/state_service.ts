@@ -6,10 +6,10 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import type { Kind } from "../../cosi/resource.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import type { Kind } from "../../lib/cosi/resource.ts";
+import type { Service } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { findMachineKind, MACHINE_NAMESPACES, RESOURCE_DEFINITION } from "../resources/kinds.ts";
 import { rolesOfCall } from "./access.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { fromBinary } from "@bufbuild/protobuf";
 import { type Event, EventType, State } from "../../proto/gen/cosi/resource_pb.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
-import { type Client, createClient } from "../../rpc/client.ts";
+import { type Client, createClient } from "../../lib/rpc/client.ts";
 import type { EmulatedMachine } from "../machine.ts";
 import type { TestServer } from "../testing.ts";
 import { encode, failsWith, maintenanceApi, reach, withMachine } from "../testing_machine.ts";

@@ -2,14 +2,14 @@
 
 /** The calls of the Talos API that list and wipe disks. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import {
   type BlockDeviceWipeDescriptor,
   BlockDeviceWipeDescriptor_Method as Method,
   Disk_DiskType,
   StorageService,
 } from "../../proto/gen/talos/storage_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { rolesOfCall } from "./access.ts";
 import { type Boot, isConfigured } from "../boot/boot.ts";
 import { PARTITION_LABELS, type PartitionLabel, systemDiskPath, wipePartitions } from "../disk.ts";

@@ -3,9 +3,9 @@
 /** Talos's TimeService: a query to a time server that the caller names. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { TimeService } from "../../proto/gen/talos/time_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { queryError } from "../network/time.ts";
 

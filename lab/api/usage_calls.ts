@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { ContainerDriver } from "../../proto/gen/talos/common_pb.ts";
 import type { ContainersRequest, MachineService } from "../../proto/gen/talos/machine_pb.ts";
-import type { Handlers } from "../../rpc/grpc/service.ts";
+import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 
 const SHARE_OF_A_SERVICE = 0.03;

@@ -8,7 +8,7 @@
 
 import { Code as ErrorKind, ErrorSchema } from "../../proto/gen/talos/common_pb.ts";
 import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import {
   PhaseEvent_Action,
   PhaseEventSchema,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { valueAt } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { valueAt } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import {
   type UpgradeRequest,
   UpgradeRequest_RebootMode,

@@ -3,9 +3,9 @@
 /** Finds the configuration of a machine that has none on its disk. @module */
 
 import { zstdDecompressSync } from "node:zlib";
-import { CodedError } from "../../base/errors.ts";
-import { valueAt } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { valueAt } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
 import type { Boot } from "./boot.ts";

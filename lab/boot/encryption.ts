@@ -8,10 +8,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { readHostPort } from "../../lang/host_port.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { readHostPort } from "../../lib/lang/host_port.ts";
 import { KMSService } from "../../proto/gen/kms/kms_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
 import { encryptedVolumes, isServerKey, type VolumeKey } from "../../talos/config/encryption.ts";
 import { type KeySlot, META_STATE_ENCRYPTION, type PartitionLabel } from "../disk.ts";
 import { countCall } from "../machine_core.ts";

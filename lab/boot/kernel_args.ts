@@ -2,8 +2,8 @@
 
 /** Parses the server's addresses from a machine's kernel command line. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { type HostPort, readHostPort } from "../../lang/host_port.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type HostPort, readHostPort } from "../../lib/lang/host_port.ts";
 
 /** The SideroLink API endpoint and the options for joining it. */
 export interface JoinEndpoint extends HostPort {

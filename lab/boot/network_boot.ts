@@ -8,8 +8,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { talosInside } from "../../lang/distribution.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { talosInside } from "../../lib/lang/distribution.ts";
 import { readSchematic } from "../images/schematic.ts";
 import { countCall, type MachineCore } from "../machine_core.ts";
 

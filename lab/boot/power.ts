@@ -3,7 +3,7 @@
 /** Graceful reboot, shutdown and reset of an emulated machine. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import {
   type ResetRequest,
   ResetRequest_WipeMode as WipeMode,

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { asText, asTrees, valueAt } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { asText, asTrees, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { servePeers } from "../api/apid.ts";
 import { apidCertificate } from "../api/apid_certificate.ts";
 import { applyTo } from "./activate.ts";

@@ -2,7 +2,7 @@
 
 /** The etcd client with which Talos serves its etcd calls. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import type { EtcdCluster } from "./cluster.ts";
 import { untilAny } from "../signal.ts";

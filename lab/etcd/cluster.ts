@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** A member as the cluster lists it. */
 export interface EtcdMember {

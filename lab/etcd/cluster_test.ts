@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf, type ErrorCode } from "../../base/errors.ts";
+import { codeOf, type ErrorCode } from "../../lib/base/errors.ts";
 import { type EtcdApplicant, EtcdCluster } from "./cluster.ts";
 
 function failsWith(code: ErrorCode): (error: unknown) => boolean {

@@ -9,7 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import type { Tree } from "../../kubernetes/objects.ts";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import type { NodeRecord, NodeTable } from "../kubernetes/node_table.ts";
 import type { ObjectTable } from "../kubernetes/objects.ts";
 import type { RealCluster } from "../kubernetes/real/cluster.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { asText, asTree } from "../../kubernetes/objects.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { asText, asTree } from "../../adapters/kubernetes/objects.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
 import type { EtcdApplicant } from "./cluster.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { clustersOf, decodeMemory, EMPTY_SAVED_FLEET, encodeMemory } from "./memory.ts";
 import { type Hardware, hardwareOf } from "../hardware.ts";
 import type { RealKubernetes } from "../kubernetes/real/programs.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Installation, SystemDisk } from "../disk.ts";
 import type { EtcdMember } from "../etcd/cluster.ts";
 import { isTree } from "../machine_config.ts";

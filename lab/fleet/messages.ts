@@ -2,7 +2,7 @@
 
 /** The messages between the main thread and the worker thread that runs a fleet. @module */
 
-import type { LogFields, LogLevel } from "../../base/log.ts";
+import type { LogFields, LogLevel } from "../../lib/base/log.ts";
 import type { FleetOptions } from "./fleet.ts";
 import type { MachineView } from "../machine.ts";
 

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { type Logger, silentLogger } from "../../base/log.ts";
-import { startWorker } from "../../base/worker.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type Logger, silentLogger } from "../../lib/base/log.ts";
+import { startWorker } from "../../lib/base/worker.ts";
 import type { FleetOptions } from "./fleet.ts";
 import type { FleetAction, FleetMessage, FleetRequestBody, FleetValue } from "./messages.ts";
 import type { MachineView } from "../machine.ts";

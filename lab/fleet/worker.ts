@@ -2,9 +2,9 @@
 
 /** The entry point of the worker thread that runs a fleet. `startFleetThread` starts it. @module */
 
-import { formatError } from "../../base/errors.ts";
-import type { LogFields, Logger } from "../../base/log.ts";
-import { WORKER_READY } from "../../base/worker.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import type { LogFields, Logger } from "../../lib/base/log.ts";
+import { WORKER_READY } from "../../lib/base/worker.ts";
 import { type Fleet, startFleet } from "./fleet.ts";
 import {
   type FleetAction,

@@ -8,8 +8,8 @@
  */
 
 import { join } from "node:path";
-import { codeOf, formatError } from "../../base/errors.ts";
-import type { DistributionId } from "../../lang/distribution.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import type { DistributionId } from "../../lib/lang/distribution.ts";
 import { ALT_RELEASES, matchesDistribution } from "./alt_orchestra.ts";
 import { bootFile } from "./boot_files.ts";
 import { imageRegistry, SCHEMATIC_LABEL } from "./image_registry.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Boot } from "../boot/boot.ts";
 import type { MachineCore, Quirks } from "../machine_core.ts";
 import { ALT_RELEASES, matchesDistribution } from "./alt_orchestra.ts";

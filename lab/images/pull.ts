@@ -12,15 +12,25 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { asText, asTree, asTrees, parseTree, type Tree } from "../../kubernetes/objects.ts";
-import { classifyHost } from "../../lang/config/address.ts";
-import { MANIFEST_TYPES } from "../../registry/manifest.ts";
-import { type ImageReference, parseReference, splitHost } from "../../registry/reference.ts";
-import { type HttpConnection, openHttpConnection } from "../../rpc/http1/client.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  parseTree,
+  type Tree,
+} from "../../adapters/kubernetes/objects.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
+import { MANIFEST_TYPES } from "../../adapters/registry/manifest.ts";
+import {
+  type ImageReference,
+  parseReference,
+  splitHost,
+} from "../../adapters/registry/reference.ts";
+import { type HttpConnection, openHttpConnection } from "../../lib/rpc/http1/client.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import type { Boot } from "../boot/boot.ts";
 import { deadHostError, hostOf, isTunnelHost, reachabilityOf } from "../network/reach.ts";
 import { type RegistryEndpoint, registryEndpoints } from "./registry_endpoints.ts";

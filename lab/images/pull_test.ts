@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
-import { normalizeKey } from "../../rpc/stream/tls.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
+import { normalizeKey } from "../../lib/rpc/stream/tls.ts";
 import { createBoot } from "../boot/boot.ts";
 import { readMachineConfig } from "../machine_config.ts";
 import { paceAt } from "../machine_core.ts";

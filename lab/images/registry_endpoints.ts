@@ -3,7 +3,7 @@
 /** Finds the endpoints of a registry in a machine configuration, as Talos does. @module */
 
 import { Buffer } from "node:buffer";
-import { asText, asTree, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { asText, asTree, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import type { MachineConfig } from "../machine_config.ts";
 
 /** A URL at which a machine looks for an image. */

@@ -8,9 +8,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
 import { isTree, type Tree } from "../machine_config.ts";
 
 /** A parsed schematic. */

@@ -3,7 +3,7 @@
 /** Pulls the images of a machine's services and pods, if it has no Internet access. @module */
 
 import { createHash } from "node:crypto";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type { Boot } from "../boot/boot.ts";
 import { defaultEtcdVersion } from "../versions.ts";
 import { closedRegistryError, deadRegistryError, pullImage, pullOnce } from "./pull.ts";

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { asTree, valueAt } from "../../kubernetes/objects.ts";
-import { parseRelease } from "../../lang/version.ts";
+import { asTree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { parseRelease } from "../../lib/lang/version.ts";
 import { listOrWatch } from "./collection.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 import { renderLease, renderNode, renderNodeTable, renderStaticPods } from "./node_object.ts";

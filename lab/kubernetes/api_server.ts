@@ -2,8 +2,8 @@
 
 /** The Kubernetes API of a control plane, served while its kube-apiserver pod runs. @module */
 
-import { isAddress } from "../../lang/ip.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { isAddress } from "../../lib/lang/ip.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { issueApiServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import type { Boot } from "../boot/boot.ts";

@@ -15,7 +15,7 @@ import {
   readLabels,
   type Tree,
   valueAt,
-} from "../../kubernetes/objects.ts";
+} from "../../adapters/kubernetes/objects.ts";
 import { failure, json, type KubernetesReply, type KubernetesRequest } from "./messages.ts";
 import { type PodHost, PodNetwork } from "./pod_network.ts";
 

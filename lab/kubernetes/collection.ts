@@ -3,7 +3,7 @@
 /** Serves list and watch requests for objects whose earlier versions are not kept. @module */
 
 import { createHash } from "node:crypto";
-import { asTree, type Tree } from "../../kubernetes/objects.ts";
+import { asTree, type Tree } from "../../adapters/kubernetes/objects.ts";
 import { json, type KubernetesReply, type KubernetesRequest, notAllowed } from "./messages.ts";
 
 /** The resource version of a list is its hash. A watch from another version must list again. */

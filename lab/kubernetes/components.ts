@@ -3,9 +3,9 @@
 /** The Kubernetes components in the configuration of a machine. @module */
 
 import { create, type JsonObject } from "@bufbuild/protobuf";
-import { asText, asTree, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
-import { versionOfImage } from "../../lang/version.ts";
-import { type Manifest, parseManifests } from "../../lang/yaml/manifests.ts";
+import { asText, asTree, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { versionOfImage } from "../../lib/lang/version.ts";
+import { type Manifest, parseManifests } from "../../lib/lang/yaml/manifests.ts";
 import { ManifestSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { type Component, settingsOf } from "../../talos/config/kubernetes_components.ts";
 import type { Boot } from "../boot/boot.ts";

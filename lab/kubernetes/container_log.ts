@@ -2,7 +2,7 @@
 
 /** The log of an emulated container, which writes a line each second. @module */
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import type { KubernetesReply } from "./messages.ts";
 
 /** A container that has started. */

@@ -2,7 +2,7 @@
 
 /** Finds the containerd configurations with which no new pod starts. Running pods stay. @module */
 
-import { asText, asTrees, valueAt } from "../../kubernetes/objects.ts";
+import { asText, asTrees, valueAt } from "../../adapters/kubernetes/objects.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 
 const LEGACY_PATH = "/etc/cri/conf.d/20-customization.part";

@@ -4,7 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import type { HttpReply, HttpUpgrade } from "./http.ts";
 import { failure } from "./messages.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { SERVICES } from "../../kubernetes/observed.ts";
+import { SERVICES } from "../../adapters/kubernetes/observed.ts";
 import type { Boot } from "../boot/boot.ts";
 import { untilAny } from "../signal.ts";
 import type { ClusterWorld } from "../world.ts";

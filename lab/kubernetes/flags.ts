@@ -2,7 +2,7 @@
 
 /** The flags that a component does not know and exits on, and those that Talos denies. @module */
 
-import { parseRelease } from "../../lang/version.ts";
+import { parseRelease } from "../../lib/lang/version.ts";
 import { isRecentTalos } from "../versions.ts";
 import {
   API_SERVER_FLAGS,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 
 /** A request with its whole body. */
 export interface HttpRequest {

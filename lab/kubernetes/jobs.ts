@@ -2,7 +2,7 @@
 
 /** Emulates Kubernetes Jobs. Nothing runs: a Job is finished the next time it is read. @module */
 
-import { asText, asTree, parseTree } from "../../kubernetes/objects.ts";
+import { asText, asTree, parseTree } from "../../adapters/kubernetes/objects.ts";
 import {
   failure,
   json,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { talosMinor } from "../../lang/version.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { publishNodeStatus } from "../network/network.ts";
 import { untilAny } from "../signal.ts";

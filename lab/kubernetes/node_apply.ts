@@ -8,7 +8,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { asText, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import {
   isRestrictedLabel,
   type NodeMetadata,

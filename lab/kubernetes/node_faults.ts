@@ -3,8 +3,8 @@
 /** Kubelet settings that Talos accepts, and that harm a Node although it stays Ready. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { asText, asTree, type Tree, valueAt } from "../../kubernetes/objects.ts";
-import { parseIp } from "../../lang/ip.ts";
+import { asText, asTree, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { parseIp } from "../../lib/lang/ip.ts";
 import { NodeIPConfigSpecSchema, NodeIPSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { DiagnosticSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import { isSelected } from "../../talos/outcomes.ts";

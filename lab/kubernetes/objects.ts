@@ -8,8 +8,8 @@
  * @module
  */
 
-import { asTree, type Tree } from "../../kubernetes/objects.ts";
-import type { Manifest } from "../../lang/yaml/manifests.ts";
+import { asTree, type Tree } from "../../adapters/kubernetes/objects.ts";
+import type { Manifest } from "../../lib/lang/yaml/manifests.ts";
 import { createSignal } from "../signal.ts";
 import { listOrWatch } from "./collection.ts";
 import {

@@ -3,7 +3,7 @@
 /** Field selectors and the `limit` and `continue` parameters of list requests. @module */
 
 import { Buffer } from "node:buffer";
-import { asText, asTree, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { asText, asTree, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import { failure, type KubernetesReply, parseJson } from "./messages.ts";
 
 /** One page, with the metadata of its list. */

@@ -8,7 +8,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { asTree, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { asTree, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import { ConfigStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import type { Boot } from "../boot/boot.ts";

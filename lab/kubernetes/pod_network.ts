@@ -14,8 +14,8 @@ import {
   readLabels,
   type Tree,
   valueAt,
-} from "../../kubernetes/objects.ts";
-import { clientCommand } from "../../kubernetes/probe_program.ts";
+} from "../../adapters/kubernetes/objects.ts";
+import { clientCommand } from "../../adapters/kubernetes/probe_program.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import { admits } from "../network/firewall.ts";
 import { lookupError, SILENT_ADDRESSES } from "../network/resolver.ts";

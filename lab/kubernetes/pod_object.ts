@@ -2,7 +2,7 @@
 
 /** Renders emulated pods as Pod objects, as the Table that kubectl prints, and as events. @module */
 
-import type { Tree } from "../../kubernetes/objects.ts";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import { timestamp } from "./node_object.ts";
 import type { Page } from "./paging.ts";
 import type { PodRecord } from "./pod_table.ts";

@@ -3,9 +3,9 @@
 /** Serves one client connection of the emulated Kubernetes API. @module */
 
 import type { X509Certificate } from "node:crypto";
-import { isIssuedBy } from "../../rpc/stream/client_certificate.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { wrapTlsServer } from "../../rpc/stream/tls.ts";
+import { isIssuedBy } from "../../lib/rpc/stream/client_certificate.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import { answerExec } from "./exec_socket.ts";
 import { serveHttp } from "./http.ts";

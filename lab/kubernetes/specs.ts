@@ -9,7 +9,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { create, type JsonObject } from "@bufbuild/protobuf";
-import { asTree, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { asTree, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import {
   APIServerConfigSpecSchema,
   ControllerManagerConfigSpecSchema,

@@ -7,13 +7,13 @@
  * @module
  */
 
-import { backoffMs } from "../../base/retry.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
 import { EventSinkService } from "../../proto/gen/siderolink/events_pb.ts";
 import { MachineStatusEventSchema } from "../../proto/gen/talos/machine_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
 import type { Boot } from "../boot/boot.ts";
 import { dialFrom } from "../network/join.ts";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
+import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
 import { sendKernelLog } from "./kernel_log.ts";
 
 /** A node retries an event after 1 to 30 seconds. */

@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import { createSignal, type Signal } from "../signal.ts";
 
 /** The severity of a line, named as in the log protocol. */

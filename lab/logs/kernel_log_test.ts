@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import {
   createKernelLog,
   encodeKernelLine,

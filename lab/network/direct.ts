@@ -2,8 +2,8 @@
 
 /** The network card of a machine whose address is on this host's loopback interface. @module */
 
-import type { StreamListener } from "../../rpc/stream/stream.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import type { Boot } from "../boot/boot.ts";
 
 /** A network on which a machine serves: the tunnel, or its own network card. */

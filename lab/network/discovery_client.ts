@@ -4,13 +4,13 @@
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { formatError } from "../../base/errors.ts";
-import { backoffMs } from "../../base/retry.ts";
-import { asText } from "../../kubernetes/objects.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
+import { asText } from "../../adapters/kubernetes/objects.ts";
 import { type Affiliate, AffiliateSchema } from "../../proto/gen/talos/discovery_client_pb.ts";
 import { Cluster } from "../../proto/gen/talos/discovery_pb.ts";
-import { type Channel, type Client, createChannel, createClient } from "../../rpc/client.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { type Channel, type Client, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { scaled } from "../boot/timing.ts";
 import { countCall } from "../machine_core.ts";

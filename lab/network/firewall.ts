@@ -7,8 +7,8 @@
  * @module
  */
 
-import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
-import { subnetContains } from "../../lang/ip.ts";
+import { asText, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { subnetContains } from "../../lib/lang/ip.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 
 /** Whether a machine with this configuration accepts a new connection. */

@@ -7,19 +7,19 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { backoffMs } from "../../base/retry.ts";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { isAddress } from "../../lang/ip.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
+import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
+import { isAddress } from "../../lib/lang/ip.ts";
 import { canonicalIpv6, isTunnelAddress, parseIpv6 } from "../../link/addresses.ts";
 import { type Device, startDevice } from "../../link/device/device.ts";
 import { generateKey, type KeyPair } from "../../link/wireguard/keys.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
-import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import type { Boot } from "../boot/boot.ts";
 import { effectiveUuid } from "../resources/inventory.ts";
 import type { JoinEndpoint } from "../boot/kernel_args.ts";

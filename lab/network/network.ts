@@ -27,8 +27,8 @@ import {
   LinkStatusSpecSchema,
   RouteStatusSpecSchema,
 } from "../../proto/gen/talos/resource/network_pb.ts";
-import { valueAt } from "../../kubernetes/objects.ts";
-import { writeYaml } from "../../lang/yaml/write.ts";
+import { valueAt } from "../../adapters/kubernetes/objects.ts";
+import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { ipBytes, publishAddresses } from "./addresses.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import type { NodeRecord } from "../kubernetes/node_table.ts";

@@ -9,7 +9,7 @@
 
 import type { Device } from "../../link/device/device.ts";
 import { runOverGrpc } from "../../link/grpc/wireguard_over_grpc.ts";
-import type { Channel } from "../../rpc/client.ts";
+import type { Channel } from "../../lib/rpc/client.ts";
 import type { Boot } from "../boot/boot.ts";
 
 /** The delay before the stream is reopened after any error, including its replacement. */

@@ -2,7 +2,7 @@
 
 /** Decides how an emulated machine treats the servers that its configuration names. @module */
 
-import { classifyHost } from "../../lang/config/address.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
 import { isTunnelAddress, parseIpv6 } from "../../link/addresses.ts";
 import type { Boot } from "../boot/boot.ts";
 import { lookupError, SILENT_ADDRESSES } from "./resolver.ts";

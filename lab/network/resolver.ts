@@ -3,7 +3,7 @@
 /** The DNS lookups of a machine. No query is sent. @module */
 
 import { isIP } from "node:net";
-import { asText, asTrees, valueAt } from "../../kubernetes/objects.ts";
+import { asText, asTrees, valueAt } from "../../adapters/kubernetes/objects.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 
 /** Addresses at which nothing answers, so that users and tests can name a dead server. */

@@ -2,7 +2,7 @@
 
 /** Applies a machine's ingress firewall to the connections of the server. @module */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import type { Boot } from "../boot/boot.ts";
 import type { ServingNetwork } from "./direct.ts";
 import { admits } from "./firewall.ts";

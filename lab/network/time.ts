@@ -7,8 +7,8 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { asText, valueAt } from "../../kubernetes/objects.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { asText, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import { classifyReply, encodeRequest } from "../../link/sntp/packet.ts";
 import { TimeServerStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { StatusSpecSchema } from "../../proto/gen/talos/resource/time_pb.ts";

@@ -2,8 +2,8 @@
 
 /** containerd, its registry mirrors, and the static pods of a real node. @module */
 
-import { asText, asTree, asTrees, type Tree } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { asText, asTree, asTrees, type Tree } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { Boot } from "../boot/boot.ts";
 import { registryEndpoints } from "../images/registry_endpoints.ts";
 import { PAUSE_IMAGE } from "../images/workload_images.ts";

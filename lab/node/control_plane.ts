@@ -2,7 +2,7 @@
 
 /** What the real control plane needs for real nodes, besides its usual settings. @module */
 
-import { type Child, startChild } from "../../base/child.ts";
+import { type Child, startChild } from "../../lib/base/child.ts";
 import { POD_SECURITY } from "../../talos/config/generate/input.ts";
 import { POD_SUBNET } from "./settings.ts";
 

@@ -2,7 +2,7 @@
 
 /** Talos's ingress firewall as nftables rules. Real nodes have only IPv4. @module */
 
-import { asText, asTree, asTrees, type Tree } from "../../kubernetes/objects.ts";
+import { asText, asTree, asTrees, type Tree } from "../../adapters/kubernetes/objects.ts";
 import { type Documents, ofKind, POD_SUBNET, SERVICE_SUBNET, setting, texts } from "./settings.ts";
 
 /** The address at which pods reach the host's DNS cache. */

@@ -2,8 +2,8 @@
 
 /** The namespaces of one real node during one boot, and the state that is kept in them. @module */
 
-import { formatError } from "../../base/errors.ts";
-import { shellWord } from "../../base/shell.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 import type { Boot } from "../boot/boot.ts";
 import { setControllerError } from "../kubernetes/controllers.ts";
 import { createNamespaces, type Namespaces, runScript, startLogged } from "./namespaces.ts";

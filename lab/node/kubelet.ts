@@ -2,8 +2,8 @@
 
 /** Runs the real kubelet as a Talos service, with the settings of the configuration. @module */
 
-import { asText, asTree, asTrees, type Tree } from "../../kubernetes/objects.ts";
-import { versionOfImage } from "../../lang/version.ts";
+import { asText, asTree, asTrees, type Tree } from "../../adapters/kubernetes/objects.ts";
+import { versionOfImage } from "../../lib/lang/version.ts";
 import { writeKubeconfig } from "../../talos/config/secrets/kubeconfig.ts";
 import type { Boot } from "../boot/boot.ts";
 import { startedMessage } from "../boot/crash_loop.ts";

@@ -3,8 +3,8 @@
 /** The bootstrap manifests of a cluster of real nodes. @module */
 
 import template from "./manifests.yaml" with { type: "text" };
-import { asText, asTree, type Tree } from "../../kubernetes/objects.ts";
-import { parseManifests } from "../../lang/yaml/manifests.ts";
+import { asText, asTree, type Tree } from "../../adapters/kubernetes/objects.ts";
+import { parseManifests } from "../../lib/lang/yaml/manifests.ts";
 import { settingsOf } from "../../talos/config/kubernetes_components.ts";
 import {
   CLUSTER_DNS,

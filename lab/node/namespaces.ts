@@ -2,8 +2,8 @@
 
 /** Creates Linux namespaces, and runs programs in them. @module */
 
-import { type Child, type ChildOptions, startChild } from "../../base/child.ts";
-import { CodedError } from "../../base/errors.ts";
+import { type Child, type ChildOptions, startChild } from "../../lib/base/child.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** The command prefix that enters a set of namespaces. An empty prefix is the host. */
 export type Namespaces = readonly string[];

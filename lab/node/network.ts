@@ -2,7 +2,7 @@
 
 /** Passes a machine's network settings to the kernel and the resolver of its real node. @module */
 
-import { asText, asTree, asTrees, type Tree } from "../../kubernetes/objects.ts";
+import { asText, asTree, asTrees, type Tree } from "../../adapters/kubernetes/objects.ts";
 import { firewallRules, HOST_DNS } from "./firewall.ts";
 import { fileItem, type HostItem } from "./host.ts";
 import {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { asTree } from "../../kubernetes/objects.ts";
+import { asTree } from "../../adapters/kubernetes/objects.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { pause } from "../boot/timing.ts";
 import { runKubelet } from "../kubernetes/kubelet.ts";

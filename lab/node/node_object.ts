@@ -3,8 +3,8 @@
 /** Talos's watch and update of the Node that a real kubelet has registered. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { readLabels, readNode } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { readLabels, readNode } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { type NodeMetadata, nodeMetadataOf, type Taint } from "../../talos/config/node_metadata.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { readTaints } from "../kubernetes/node_apply.ts";

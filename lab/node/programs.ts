@@ -3,7 +3,7 @@
 /** Finds the packaged programs of real nodes. @module */
 
 import { delimiter, resolve } from "node:path";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { runScript, SYSTEM_PATH } from "./namespaces.ts";
 
 /** Where Debian installs the CNI plugins. */

@@ -2,8 +2,8 @@
 
 /** Reads what a real node needs from a machine configuration, in either layout. @module */
 
-import { asText, asTree, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
-import { subnetContains } from "../../lang/ip.ts";
+import { asText, asTree, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { subnetContains } from "../../lib/lang/ip.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 

@@ -7,14 +7,14 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { newMetadata } from "../../cosi/typed.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import {
   type ResourceDefinitionSpec,
   ResourceDefinitionSpec_Sensitivity as Sensitivity,
   ResourceDefinitionSpecSchema,
 } from "../../proto/gen/cosi/meta_pb.ts";
-import { writeYaml } from "../../lang/yaml/write.ts";
+import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { isRecentTalos } from "../versions.ts";
 
 /** One type as a machine serves it. */

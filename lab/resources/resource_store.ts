@@ -7,13 +7,13 @@
  */
 
 import { type DescMessage, type MessageShape, toBinary } from "@bufbuild/protobuf";
-import { isSameBytes } from "../../base/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { Instant } from "../../cosi/resource.ts";
-import { createState, type StateCore } from "../../cosi/state/core.ts";
-import { createStamp } from "../../cosi/state/stamp.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { newMetadata } from "../../cosi/typed.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { Instant } from "../../lib/cosi/resource.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { createStamp } from "../../lib/cosi/state/stamp.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import { MACHINE_KINDS, resourceDefinitions } from "./kinds.ts";
 import { specYaml } from "./spec_yaml.ts";
 

@@ -12,8 +12,8 @@
 import type { DescEnum, DescField, DescMessage, Message, MessageShape } from "@bufbuild/protobuf";
 import { isFieldSet } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
-import { formatIp } from "../../lang/ip.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
+import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
 
 const PACKAGE = "talos.resource.definitions.";
 

@@ -3,9 +3,9 @@
 /** Runs a local server process that tests can kill, freeze and restart. @module */
 
 import { join } from "node:path";
-import { type Child, type ChildOptions, startChild } from "../../base/child.ts";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
+import { type Child, type ChildOptions, startChild } from "../../lib/base/child.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** Controls for injecting faults into a service. It restarts at the same address. */
 export interface Daemon {

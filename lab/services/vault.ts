@@ -12,7 +12,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import { type Authority, createAuthority } from "./authority.ts";
 import type { Daemon } from "./daemon.ts";
 

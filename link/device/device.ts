@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { addressKey, ipv6Bytes } from "../addresses.ts";
 import { type DeviceOptions, startDeviceCore } from "./device_core.ts";
 import type { QueueListener } from "../net/accept_queue.ts";

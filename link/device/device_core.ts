@@ -7,16 +7,16 @@
  */
 
 import { clearImmediate, setImmediate } from "node:timers";
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import type { PortRange } from "../../base/port_range.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
 import { ipv6Bytes, type RandomBytes, secureRandom } from "../addresses.ts";
 import { keyBytes } from "../wireguard/keys.ts";
 import type { TcpKeepalive } from "../net/tcp_host.ts";
 import { createPacketRoutes, type PacketStreams } from "../grpc/packet_streams.ts";
 import { createPeerTable } from "../peer_table.ts";
 import type { PeerTable } from "../peers.ts";
-import { steadyClock, TimerQueue } from "../../base/timers.ts";
+import { steadyClock, TimerQueue } from "../../lib/base/timers.ts";
 import { bindUdp } from "../udp/udp.ts";
 import { loadCipher } from "../wireguard/cipher.ts";
 import { WireguardCore } from "../wireguard/core.ts";

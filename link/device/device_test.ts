@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
-import { codeOf } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { randomNodeAddress, SERVER_ADDRESS } from "../addresses.ts";
 import { type Device, startDevice } from "./device.ts";
 import { generateKey } from "../wireguard/keys.ts";
 import { acceptOne, assertSame, pattern, readAll } from "../testing.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 
 interface Pair {
   readonly server: Device;

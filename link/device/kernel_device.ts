@@ -8,7 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { ipv6Bytes } from "../addresses.ts";
 import type { DeviceOptions } from "./device_core.ts";
 import { openKernelInterface, removeAbandoned } from "../kernel/interface.ts";

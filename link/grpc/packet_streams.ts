@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { formatEndpoint, parseEndpoint, type UdpEndpoint } from "../udp/udp.ts";
 
 /** Where the device sends the packets of one endpoint. */

@@ -8,16 +8,16 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { type Clock, systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { backoffMs } from "../../base/retry.ts";
-import { formatIp } from "../../lang/ip.ts";
+import { type Clock, systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
 import {
   type PeerPacketSchema,
   WireGuardOverGRPCService,
 } from "../../proto/gen/siderolink/link_pb.ts";
-import { type Channel, createClient } from "../../rpc/client.ts";
-import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import { type Channel, createClient } from "../../lib/rpc/client.ts";
+import { type CallContext, implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { isVirtualAddress, parseIpv6 } from "../addresses.ts";
 import type { PacketStreams } from "./packet_streams.ts";
 import { formatEndpoint, parseEndpoint } from "../udp/udp.ts";

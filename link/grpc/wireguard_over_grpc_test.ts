@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { type CodedError, codeOf } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { type CodedError, codeOf } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   randomNodeAddress,
   randomVirtualAddress,
@@ -16,7 +16,7 @@ import { type Device, startDevice } from "../device/device.ts";
 import { generateKey } from "../wireguard/keys.ts";
 import type { PacketStreams } from "./packet_streams.ts";
 import { acceptOne, echo, exchange, pattern } from "../testing.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import { startTunnel, type Tunnel } from "../tunnel/tunnel.ts";
 import { runOverGrpc, wireguardOverGrpcService } from "./wireguard_over_grpc.ts";
 

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { PortRange } from "../../base/port_range.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
 import { FLAGS_OFFSET, PORT_OFFSET } from "../net/inner_filter.ts";
 import { DESTINATION_OFFSET, PROTOCOL_ICMPV6, PROTOCOL_TCP } from "../net/ipv6.ts";
 import { ACK, SYN } from "../net/tcp_segment.ts";

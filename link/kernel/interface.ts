@@ -3,8 +3,8 @@
 /** Creates, configures and deletes the kernel WireGuard interface. @module */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../base/errors.ts";
-import type { PortRange } from "../../base/port_range.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
 import { type Libc, openLibc } from "../system/libc.ts";
 import { MTU } from "../wireguard/messages.ts";
 import { getFamily, readFamily } from "./genetlink.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { errnoOf, type Libc } from "../system/libc.ts";
 import { EADDRINUSE, SOCK_CLOEXEC, SOCK_DGRAM } from "../system/linux.ts";
 import { concat, uint16 } from "./netlink.ts";

@@ -10,8 +10,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { isSameBytes } from "../../base/bytes.ts";
-import { CodedError } from "../../base/errors.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { addressKey } from "../addresses.ts";
 import type { PeerSet, TablePeer } from "../peer_table.ts";
 import type { UdpEndpoint } from "../udp/udp.ts";

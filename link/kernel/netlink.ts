@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** Flags of a request. */
 export const ACKNOWLEDGED = 0x0004;

@@ -2,7 +2,7 @@
 
 /** Converts netlink error numbers into error messages that say how to fix the problem. @module */
 
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
 import type { NetlinkEnd } from "./netlink.ts";
 import { EADDRINUSE } from "../system/linux.ts";
 

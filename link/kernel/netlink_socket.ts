@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { errnoOf, type Libc } from "../system/libc.ts";
 import { EAGAIN, EINTR, SOCK_CLOEXEC, SOL_SOCKET } from "../system/linux.ts";
 import {

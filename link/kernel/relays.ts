@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { isVirtualAddress, parseIpv6 } from "../addresses.ts";
 import type { PacketSink, PacketStreams } from "../grpc/packet_streams.ts";
 import {

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
-import { type CodedError, codeOf } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
+import { type CodedError, codeOf } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import {
   randomNodeAddress,
   randomVirtualAddress,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { formatIp } from "../../lang/ip.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
 import { parseIpv4, parseIpv6 } from "../addresses.ts";
 import { formatEndpoint, type UdpEndpoint } from "../udp/udp.ts";
 import { viewOf } from "./netlink.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { codeOf } from "../../base/errors.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { ipv6Bytes } from "../addresses.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { getFamily, readFamily } from "./genetlink.ts";
 import {
   attribute,

@@ -14,7 +14,7 @@ import {
   MachineStatusEventSchema,
   SequenceEventSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 
 /** An event as received. */
 export interface MachineEvent {

@@ -9,11 +9,11 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Clock } from "../../base/clock.ts";
-import { backoffMs } from "../../base/retry.ts";
-import type { ByteStream, IncomingStream, StreamListener } from "../../rpc/stream/stream.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
+import type { ByteStream, IncomingStream, StreamListener } from "../../lib/rpc/stream/stream.ts";
 import { redactLogLine } from "./log_secrets.ts";
 
 /** Stores the lines of kernel logs. */

@@ -2,7 +2,7 @@
 
 /** Delivers new log lines of a machine to the clients that follow its log. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** A line of a machine's log. */
 export interface LogLine {

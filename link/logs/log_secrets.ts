@@ -9,7 +9,7 @@
  * @module
  */
 
-import { REDACTED, redactParameters } from "../../base/redact.ts";
+import { REDACTED, redactParameters } from "../../lib/base/redact.ts";
 
 /**
  * The separator between a name and its value, including quotes that may be escaped several times.

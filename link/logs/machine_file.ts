@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { LogDatabase } from "../../base/log_database.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { LogDatabase } from "../../lib/base/log_database.ts";
 
 /** A stored line. */
 export interface StoredLine {

@@ -9,17 +9,17 @@
  * @module
  */
 
-import { nextTick } from "../../base/tick.ts";
-import { type Clock, earliestMs, latestMs } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Secret } from "../../base/redact.ts";
+import { nextTick } from "../../lib/base/tick.ts";
+import { type Clock, earliestMs, latestMs } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Secret } from "../../lib/base/redact.ts";
 import { createLineFeeds, type LogLine } from "./line_feeds.ts";
 import { openMachineFile } from "./machine_file.ts";
 import { createRecordCipher } from "./record_cipher.ts";
 import { sharedTransactions } from "./transactions.ts";
 import { createSpaceKeeper } from "./space_keeper.ts";
-import type { Expendable } from "../../base/disk.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Expendable } from "../../lib/base/disk.ts";
+import type { Logger } from "../../lib/base/log.ts";
 
 /** Why a record was removed. */
 export type RemovalCause = "age" | "machineSize" | "totalSize" | "diskSpace";

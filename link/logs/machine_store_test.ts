@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { codeOf } from "../../base/errors.ts";
-import { Secret } from "../../base/redact.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { type MachineStore, type MachineStoreOptions, openMachineStore } from "./machine_store.ts";
 
 const EVERYTHING = { tailLines: -1, follow: false, signal: new AbortController().signal };

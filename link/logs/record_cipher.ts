@@ -10,8 +10,8 @@
 
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
-import type { Secret } from "../../base/redact.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Secret } from "../../lib/base/redact.ts";
 
 const PLAIN = 0;
 const SEALED = 1;

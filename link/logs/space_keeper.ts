@@ -2,10 +2,10 @@
 
 /** Makes the machine store give up disk space, and drops the records that find no room. @module */
 
-import type { Clock } from "../../base/clock.ts";
-import type { Expendable } from "../../base/disk.ts";
-import { type Logger, silentLogger } from "../../base/log.ts";
-import { nextTick } from "../../base/tick.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { Expendable } from "../../lib/base/disk.ts";
+import { type Logger, silentLogger } from "../../lib/base/log.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import type { MachineFile } from "./machine_file.ts";
 
 interface SpaceOptions {

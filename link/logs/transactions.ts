@@ -7,8 +7,8 @@
  * @module
  */
 
-import { type Clock, systemClock } from "../../base/clock.ts";
-import { nextTick } from "../../base/tick.ts";
+import { type Clock, systemClock } from "../../lib/base/clock.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import type { MachineFile } from "./machine_file.ts";
 
 /** Changes the database. The returned callback runs synchronously once the change can be read. */

@@ -2,7 +2,7 @@
 
 /** A queue of incoming connections, exposed as a listener that callers iterate over. @module */
 
-import type { IncomingStream } from "../../rpc/stream/stream.ts";
+import type { IncomingStream } from "../../lib/rpc/stream/stream.ts";
 
 /** A listener that yields a specific subtype of `IncomingStream`. */
 export interface QueueListener<T extends IncomingStream> extends AsyncIterable<T> {

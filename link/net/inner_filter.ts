@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { PortRange } from "../../base/port_range.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
 import { IPV6_HEADER_SIZE, PROTOCOL_ICMPV6, PROTOCOL_TCP } from "./ipv6.ts";
 import { ACK, SYN, TCP_HEADER_SIZE } from "./tcp_segment.ts";
 

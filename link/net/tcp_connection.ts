@@ -6,7 +6,7 @@
  * @module
  */
 
-import { NEVER } from "../../base/timers.ts";
+import { NEVER } from "../../lib/base/timers.ts";
 import { TcpDeadlines } from "./tcp_deadlines.ts";
 import {
   INITIAL_WINDOW,

@@ -2,7 +2,7 @@
 
 /** Tracks all timeouts of one TCP connection with a single timer. @module */
 
-import { NEVER, type Timer, type TimerQueue } from "../../base/timers.ts";
+import { NEVER, type Timer, type TimerQueue } from "../../lib/base/timers.ts";
 
 /** Deadlines, in ms of the clock; `NEVER` when not set. */
 export class TcpDeadlines {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { TimerQueue } from "../../base/timers.ts";
+import type { TimerQueue } from "../../lib/base/timers.ts";
 import { MTU } from "../wireguard/messages.ts";
 import { IPV6_HEADER_SIZE } from "./ipv6.ts";
 import type { RingPool } from "./ring.ts";

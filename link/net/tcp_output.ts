@@ -2,7 +2,7 @@
 
 /** Builds and sends the data segments and acknowledgements of a TCP connection. @module */
 
-import { NEVER } from "../../base/timers.ts";
+import { NEVER } from "../../lib/base/timers.ts";
 import type { TcpDeadlines } from "./tcp_deadlines.ts";
 import { type FillPayload, INITIAL_WINDOW, type TcpHost, type TcpPath } from "./tcp_host.ts";
 import type { NegotiatedOptions } from "./tcp_options.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { assertSame, pattern } from "../testing.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { RingPool } from "./ring.ts";
 import { TcpReceiver } from "./tcp_receiver.ts";
 import { seqAdd } from "./tcp_segment.ts";

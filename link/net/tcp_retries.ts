@@ -6,7 +6,7 @@
  * @module
  */
 
-import { NEVER } from "../../base/timers.ts";
+import { NEVER } from "../../lib/base/timers.ts";
 import type { TcpOutput, TcpParts } from "./tcp_output.ts";
 import { ACK, seqAdd } from "./tcp_segment.ts";
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { NEVER } from "../../base/timers.ts";
+import { NEVER } from "../../lib/base/timers.ts";
 import { Ring, type RingPool } from "./ring.ts";
 import { Congestion } from "./tcp_congestion.ts";
 import { lengthOf, type SentSegment, SentSegments } from "./tcp_flights.ts";

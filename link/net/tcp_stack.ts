@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { formatIp } from "../../lang/ip.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
 import { addressKey, type RandomBytes } from "../addresses.ts";
-import type { TimerQueue } from "../../base/timers.ts";
+import type { TimerQueue } from "../../lib/base/timers.ts";
 import type { DialOptions } from "../tunnel_net.ts";
 import { mac } from "../wireguard/primitives.ts";
 import { type AcceptQueue, createAcceptQueue, type QueueListener } from "./accept_queue.ts";

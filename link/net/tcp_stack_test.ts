@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { ipv6Bytes, secureRandom } from "../addresses.ts";
 import { acceptOne, assertSame, pattern, readAll } from "../testing.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
-import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { seeds } from "../../base/testing_seed.ts";
-import { TimerQueue } from "../../base/timers.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
+import { type VirtualClock, virtualClock } from "../../lib/base/testing_clock.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { seeds } from "../../lib/base/testing_seed.ts";
+import { TimerQueue } from "../../lib/base/timers.ts";
 import { checksum, IPV6_HEADER_SIZE, PROTOCOL_TCP, writeIpv6Header } from "./ipv6.ts";
 import { TcpStack, type TcpStackOptions } from "./tcp_stack.ts";
 import {

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { ByteStream, IncomingStream } from "../../rpc/stream/stream.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { ByteStream, IncomingStream } from "../../lib/rpc/stream/stream.ts";
 import type { TcpConnection } from "./tcp_connection.ts";
 import type { TcpFailure } from "./tcp_host.ts";
 

@@ -9,16 +9,16 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { type MachineId, parseMachineId } from "../../base/ids.ts";
-import { Secret } from "../../base/redact.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type MachineId, parseMachineId } from "../../lib/base/ids.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import {
   type ProvisionRequest,
   type ProvisionResponse,
   ProvisionResponseSchema,
   ProvisionService,
 } from "../../proto/gen/siderolink/link_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { isPublicKey } from "../wireguard/keys.ts";
 
 /** A well-formed request to join. */

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { ProvisionRequestSchema } from "../../proto/gen/siderolink/link_pb.ts";
 import { generateKey } from "../wireguard/keys.ts";
 import { endpointsForTheWire, readJoinRequest } from "./provision.ts";

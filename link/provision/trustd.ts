@@ -8,10 +8,10 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { Secret } from "../../base/redact.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { CertificateResponseSchema, SecurityService } from "../../proto/gen/talos/security_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 
 /** The port of trustd; fixed by Talos. */
 export const TRUSTD_PORT = 50001;

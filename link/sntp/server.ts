@@ -2,7 +2,7 @@
 
 /** An SNTP server for the host's clock. @module */
 
-import type { GuardedClock } from "../../base/guarded_clock.ts";
+import type { GuardedClock } from "../../lib/base/guarded_clock.ts";
 import type { UdpBind } from "../udp/udp.ts";
 import { encodeReply, isRequest } from "./packet.ts";
 

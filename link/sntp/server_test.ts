@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { CONFIRM_MS } from "../../base/guarded_clock.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
-import { createWrongClock } from "../../base/testing_wrong_clock.ts";
+import { CONFIRM_MS } from "../../lib/base/guarded_clock.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { createWrongClock } from "../../lib/base/testing_wrong_clock.ts";
 import type { DatagramHandler } from "../udp/udp.ts";
 import { classifyReply, encodeReply, encodeRequest, PACKET_SIZE } from "./packet.ts";
 import { createSynchronizationCheck, serveSntp } from "./server.ts";

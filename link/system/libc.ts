@@ -2,8 +2,8 @@
 
 /** FFI bindings to the C library functions that the tunnel needs, on 64-bit Linux. @module */
 
-import { openCLibrary } from "../../base/c_library.ts";
-import { CodedError } from "../../base/errors.ts";
+import { openCLibrary } from "../../lib/base/c_library.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 const SYMBOLS = {
   open: { parameters: ["buffer", "i32"], result: "i32" },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { ipv6Bytes } from "../addresses.ts";
 import {
   checksum,
@@ -24,7 +24,7 @@ import {
   writeTcpHeader,
 } from "../net/tcp_segment.ts";
 import { assertSame, pattern } from "../testing.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { createFrameBuilder, FRAME_HEADER_SIZE, splitFrame } from "./frames.ts";
 
 const SERVER = ipv6Bytes("fdae:41e4:649b:9303::1");

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { nextTick } from "../../base/tick.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { MTU } from "../wireguard/messages.ts";
 import { createPoller, errnoOf, type Libc, openLibc, type Poller } from "../system/libc.ts";
 import { AF_INET6, SOCK_CLOEXEC, SOCK_DGRAM } from "../system/linux.ts";

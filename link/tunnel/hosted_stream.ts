@@ -6,8 +6,8 @@
  * @module
  */
 
-import { nextTick } from "../../base/tick.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import { nextTick } from "../../lib/base/tick.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import type { TcpStream } from "../net/tcp_stream.ts";
 import { CREDIT_STEP, errorMessage, type Post, STREAM_CREDIT } from "./tunnel_messages.ts";
 

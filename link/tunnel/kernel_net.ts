@@ -7,7 +7,7 @@
  */
 
 import { canonicalIpv6 } from "../addresses.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import type { TunnelNet } from "../tunnel_net.ts";
 
 /** @param address The tunnel address of this machine. */

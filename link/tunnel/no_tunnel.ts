@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { PacketTunnel } from "./tunnel.ts";
 
 /** Creates a tunnel that refuses everything. */

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { nextTick } from "../../base/tick.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { MessageRing, type StreamMessage } from "./message_ring.ts";
 
 /** Larger buffers are faster to transfer than to copy twice. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
-import { nextTick } from "../../base/tick.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { pattern } from "../testing.ts";
 import { MessageRing, ringMemory, type StreamMessage } from "./message_ring.ts";
 import { ChannelReceiver, createChannelSender } from "./thread_channel.ts";

@@ -8,10 +8,10 @@
  */
 
 import { setImmediate } from "node:timers";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { startWorker } from "../../base/worker.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { startWorker } from "../../lib/base/worker.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { type AcceptQueue, createAcceptQueue } from "../net/accept_queue.ts";
 import type { PacketSink, PacketStreams } from "../grpc/packet_streams.ts";
 import type { PeerStats, PeerTable } from "../peers.ts";

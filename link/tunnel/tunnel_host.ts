@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { type DeviceNet, startDevice } from "../device/device.ts";
 import type { TunnelNet } from "../tunnel_net.ts";
 import { dialByKernel } from "./kernel_net.ts";

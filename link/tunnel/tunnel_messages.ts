@@ -8,8 +8,8 @@
  * @module
  */
 
-import { CodedError, codeOf, type ErrorCode } from "../../base/errors.ts";
-import type { PortRange } from "../../base/port_range.ts";
+import { CodedError, codeOf, type ErrorCode } from "../../lib/base/errors.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
 import type { PeerConfig, PeerStats } from "../peers.ts";
 import type { CipherBuild } from "../wireguard/cipher.ts";
 import type { StreamMessage } from "./message_ring.ts";

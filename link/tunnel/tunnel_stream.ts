@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { CREDIT_STEP, STREAM_CREDIT, type ToThread } from "./tunnel_messages.ts";
 
 interface Waiting<T> {

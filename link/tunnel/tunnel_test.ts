@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
-import { wrapTlsClient, wrapTlsServer } from "../../rpc/stream/tls.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
+import { wrapTlsClient, wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import { randomNodeAddress, SERVER_ADDRESS } from "../addresses.ts";
 import { type Device, startDevice } from "../device/device.ts";
 import { generateKey } from "../wireguard/keys.ts";

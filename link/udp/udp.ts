@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { formatHostPort, parseHostPort } from "../../lang/host_port.ts";
-import { isAddress } from "../../lang/ip.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { formatHostPort, parseHostPort } from "../../lib/lang/host_port.ts";
+import { isAddress } from "../../lib/lang/ip.ts";
 
 /** The source or destination of a datagram. */
 export interface UdpEndpoint {

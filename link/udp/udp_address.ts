@@ -2,7 +2,7 @@
 
 /** Converts endpoints to and from the `struct sockaddr_in6` of a dual-stack UDP socket. @module */
 
-import { formatIp } from "../../lang/ip.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
 import { addressKey, parseIpv4, parseIpv6 } from "../addresses.ts";
 import { uint32 } from "../net/bytes.ts";
 import type { UdpEndpoint } from "./udp.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { nextTick } from "../../base/tick.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { createPoller, errnoOf, type Libc, openLibc, type Poller } from "../system/libc.ts";
 import {
   AF_INET6,

@@ -3,8 +3,8 @@
 /** Both sockets, the runtime's and the C library's, behave the same. @module */
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { nextTick } from "../../base/tick.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { assertSame, pattern } from "../testing.ts";
 import { bindUdp, type UdpBind, type UdpEndpoint } from "./udp.ts";
 import { ReadBatching } from "./udp_read_batching.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { openNativeAead } from "./cipher_native.ts";
 import { loadWasmAead } from "./cipher_wasm.ts";
 import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE } from "./primitives.ts";

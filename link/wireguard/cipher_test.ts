@@ -3,8 +3,8 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createCipheriv } from "node:crypto";
-import { SEED } from "../../base/testing_seed.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { loadCipher, open, sealInto } from "./cipher.ts";
 import { openNativeAead } from "./cipher_native.ts";
 import { loadWasmAead } from "./cipher_wasm.ts";

@@ -2,7 +2,7 @@
 
 /** ChaCha20-Poly1305 from libsodium's WebAssembly build, which runs on every host. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE, writeCounter } from "./primitives.ts";
 
 /**

@@ -11,7 +11,7 @@
 
 import { addressKey } from "../addresses.ts";
 import { isBareAck, packetBetween } from "../net/ipv6.ts";
-import type { Timer, TimerQueue } from "../../base/timers.ts";
+import type { Timer, TimerQueue } from "../../lib/base/timers.ts";
 import { hasMac2, MacChecker, type Source } from "./cookies.ts";
 import type { CoreCounters, CoreOptions } from "./core_options.ts";
 import {

@@ -3,7 +3,7 @@
 /** The options and statistics counters of {@linkcode WireguardCore}. @module */
 
 import type { RandomBytes } from "../addresses.ts";
-import type { TimerQueue } from "../../base/timers.ts";
+import type { TimerQueue } from "../../lib/base/timers.ts";
 import type { Source } from "./cookies.ts";
 import type { LocalIdentity } from "./handshake.ts";
 

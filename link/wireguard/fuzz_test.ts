@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { DESTINATION_OFFSET, IPV6_HEADER_SIZE, SOURCE_OFFSET } from "../net/ipv6.ts";
 import { damaged, feed, INPUTS, mutate, type Random, randomOf } from "../testing_fuzz.ts";
 import { MacWriter } from "./cookies.ts";

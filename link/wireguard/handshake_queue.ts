@@ -14,7 +14,7 @@
  * @module
  */
 
-import { Slab } from "../../base/slab.ts";
+import { Slab } from "../../lib/base/slab.ts";
 import type { Source } from "./cookies.ts";
 
 /**

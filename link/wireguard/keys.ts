@@ -3,7 +3,7 @@
 /** Generates, parses and formats WireGuard keys: 32 bytes in standard base64. @module */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type RandomBytes, secureRandom } from "../addresses.ts";
 import { privateKeyFrom, publicKeyOfPrivate } from "./primitives.ts";
 

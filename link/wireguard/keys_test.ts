@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { generateKey, isPublicKey, publicKeyOf } from "./keys.ts";
 
 Deno.test("publicKeyOf() agrees with wg pubkey", () => {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
-import { nextTimerTick } from "../../base/tick.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { nextTimerTick } from "../../lib/base/tick.ts";
 import { MacVerifier } from "./mac_verifier.ts";
 import { mac } from "./primitives.ts";
 

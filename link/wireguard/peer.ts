@@ -8,7 +8,7 @@
  * @module
  */
 
-import { NEVER, type Timer, type TimerQueue } from "../../base/timers.ts";
+import { NEVER, type Timer, type TimerQueue } from "../../lib/base/timers.ts";
 import { MacWriter, type Source } from "./cookies.ts";
 import type { InitiatorState, RemoteIdentity } from "./handshake.ts";
 import {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { loadCipher } from "./cipher.ts";
 import { isLater, readCounter, REJECT_AFTER_MESSAGES, tai64n } from "./messages.ts";
 import { writeCounter } from "./primitives.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { NEVER, type Timer, type TimerQueue } from "../../base/timers.ts";
+import { NEVER, type Timer, type TimerQueue } from "../../lib/base/timers.ts";
 import type { Peer } from "./peer.ts";
 
 /**

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { AccessPolicySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy } from "../field_policy.ts";

@@ -2,7 +2,7 @@
 
 /** Users, service accounts, their keys and their last activity. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   IdentityLastActiveSpecSchema,
   IdentitySpecSchema,

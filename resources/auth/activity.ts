@@ -8,7 +8,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type Timestamp, timestampDate, TimestampSchema } from "@bufbuild/protobuf/wkt";
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import type { IdentityLastActive, PublicKey, PublicKeyLastActive } from "./accounts.ts";
 
 /** A service account's public key, as the API shows it. */

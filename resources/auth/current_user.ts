@@ -2,7 +2,7 @@
 
 /** The caller and its permissions. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterPermissionsSpecSchema,
   CurrentUserSpecSchema,

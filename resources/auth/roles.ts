@@ -2,8 +2,8 @@
 
 /** The RBAC roles of accounts, with functions to parse and compare them. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { showText } from "../../lang/yaml/shown.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
 
 /** The role names used in the API, from least to most privileged. */
 export const ROLES = ["None", "InfraProvider", "Reader", "Auditor", "Operator", "Admin"] as const;

@@ -2,7 +2,7 @@
 
 /** The SAMLLabelRule resource, which gives SSO users a role by their labels. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { SAMLLabelRuleSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";

@@ -2,8 +2,8 @@
 
 /** The TokenExchangeRule resource, which lets CI jobs trade an OIDC ID token for a bearer token. @module */
 
-import { defineResource, instantMs, type Resource } from "../../cosi/resource.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { defineResource, instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import {
   type TokenExchangeRuleSpec,
   TokenExchangeRuleSpecSchema,

@@ -2,7 +2,7 @@
 
 /** Validates the role and clusters to which a bearer token is limited. @module */
 
-import type { Refuse } from "../../cosi/resource.ts";
+import type { Refuse } from "../../lib/cosi/resource.ts";
 import { findRole, ROLES } from "./roles.ts";
 
 /** The limits of a token, as a request or a rule gives them. */

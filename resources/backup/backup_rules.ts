@@ -9,8 +9,8 @@
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { sh } from "../../base/shell.ts";
-import type { Refuse } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Refuse } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { ClusterUUID } from "../cluster/cluster_identity.ts";
 import type { MachineSet } from "../cluster/machine_set.ts";

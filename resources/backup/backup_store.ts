@@ -2,7 +2,7 @@
 
 /** The store of backups and its status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   EtcdBackupS3ConfSpecSchema,
   EtcdBackupStoreStatusSpecSchema,

@@ -2,7 +2,7 @@
 
 /** etcd backups: requests, keys and statuses. @module */
 
-import { defineResource, instantMs, type Resource } from "../../cosi/resource.ts";
+import { defineResource, instantMs, type Resource } from "../../lib/cosi/resource.ts";
 import {
   type ClusterSpec,
   EtcdBackupEncryptionSpecSchema,

@@ -2,7 +2,7 @@
 
 /** An etcd restore and its status. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   EtcdRecoverySpecSchema,
   EtcdRecoveryStatusSpec_Phase as Phase,
@@ -11,7 +11,7 @@ import {
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { OF_CLUSTER } from "../permissions.ts";
-import type { Reason } from "../../base/reason.ts";
+import type { Reason } from "../../lib/base/reason.ts";
 import { BackupReason } from "../reasons/backup.ts";
 
 const reader = readBy("backup.EtcdRecoveryStatusController");

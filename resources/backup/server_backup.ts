@@ -2,7 +2,7 @@
 
 /** The status of the server's own backups, and the request for one. @module */
 
-import { defineResource, instantMs, type Resource } from "../../cosi/resource.ts";
+import { defineResource, instantMs, type Resource } from "../../lib/cosi/resource.ts";
 import {
   ServerBackupRequestSpecSchema,
   ServerBackupStatusSpecSchema,

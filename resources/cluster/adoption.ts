@@ -2,7 +2,7 @@
 
 /** Tells whether a running cluster is being imported, or is to be removed without a reset. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,

@@ -2,9 +2,9 @@
 
 /** Validates the start and the end of a cluster's import, and the request to detach a cluster. @module */
 
-import { sh } from "../../base/shell.ts";
-import type { Metadata } from "../../cosi/resource.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {

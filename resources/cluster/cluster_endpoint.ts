@@ -2,7 +2,7 @@
 
 /** The Kubernetes endpoint of a cluster and its load balancer. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterEndpointSpecSchema,
   LoadBalancerConfigSpecSchema,

@@ -2,7 +2,7 @@
 
 /** The values that a cluster keeps from its creation: UUID, secrets and contract. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterConfigVersionSpecSchema,
   ClusterSecretsSpecSchema,

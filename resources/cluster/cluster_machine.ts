@@ -2,7 +2,7 @@
 
 /** A member of a cluster, its identity and its status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterMachineIdentitySpecSchema,
   ClusterMachineSpecSchema,

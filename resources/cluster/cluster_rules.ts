@@ -2,9 +2,9 @@
 
 /** Validates writes to a Cluster: its name, its versions and its lock annotation. @module */
 
-import { sh } from "../../base/shell.ts";
-import type { Change, Metadata, Refuse } from "../../cosi/resource.ts";
-import { parseVersion } from "../../lang/version.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Change, Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import { parseVersion } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCK_GUARD, ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import {

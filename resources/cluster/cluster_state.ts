@@ -2,7 +2,7 @@
 
 /** Derives the state of a cluster for metrics and notifications. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_WAS_READY } from "../labels.ts";
 import type { Cluster } from "./cluster.ts";

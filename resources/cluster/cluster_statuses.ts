@@ -2,7 +2,7 @@
 
 /** The observed state of a cluster. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterBootstrapStatusSpecSchema,
   ClusterStatusSpecSchema,

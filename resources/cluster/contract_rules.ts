@@ -2,7 +2,7 @@
 
 /** Validates a change of a cluster's version contract. @module */
 
-import { talosMinor } from "../../lang/version.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";

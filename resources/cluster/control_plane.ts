@@ -2,7 +2,7 @@
 
 /** The control plane of a cluster and its etcd members. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ControlPlaneStatusSpecSchema,
   EtcdAuditResultSpecSchema,

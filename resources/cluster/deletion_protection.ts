@@ -2,8 +2,8 @@
 
 /** Deletion protection: refuses every write that would wipe a cluster's whole control plane. @module */
 
-import { sh } from "../../base/shell.ts";
-import type { Metadata, Refuse, Resource } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata, Refuse, Resource } from "../../lib/cosi/resource.ts";
 import type { ClusterSpecSchema, MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../labels.ts";
 import { Link } from "../link/link.ts";

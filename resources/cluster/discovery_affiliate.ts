@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { DiscoveryAffiliateSpecSchema } from "../../proto/gen/batuta/discovery_pb.ts";
 
 /** An entry of the embedded discovery service, stored so that it survives a restart. */

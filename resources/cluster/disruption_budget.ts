@@ -2,7 +2,7 @@
 
 /** Derives a cluster's disruption budget and drain mode from its settings and the server's. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import type { MachineSet } from "./machine_set.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import type { FeaturesConfig } from "../system/server.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterConfigVersion } from "./cluster_identity.ts";

@@ -2,8 +2,8 @@
 
 /** Refuses a use of `features.diskEncryption` that would leave machines unable to boot. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
-import { talosMinor } from "../../lang/version.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { KMS_STATUS_ID, KMSStatus } from "../encryption/kms.ts";
 import { LABEL_CLUSTER } from "../labels.ts";

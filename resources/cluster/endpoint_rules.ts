@@ -8,7 +8,7 @@
  * @module
  */
 
-import { sh } from "../../base/shell.ts";
+import { sh } from "../../lib/base/shell.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { annotationField, hasChanged, type Rule } from "../rules.ts";

@@ -15,7 +15,7 @@
  * @module
  */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import { managerOf, sourceOfManager } from "../git_sources/managed.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
 import { leavesPatchesToChannel, releaseDelayOf } from "../release/channel.ts";

@@ -2,7 +2,7 @@
 
 /** Records of a cluster that is adopted, moved or synced from a template. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { ClusterImportStatusSpecSchema } from "../../proto/gen/batuta/cluster_import_pb.ts";
 import { OF_CLUSTER } from "../permissions.ts";
 import { ClusterMoveSpecSchema } from "../../proto/gen/batuta/move_pb.ts";
@@ -31,7 +31,7 @@ export const ClusterMove = defineResource({
   display: { printColumns: [{ name: "Peer", jsonPath: "{.peer}" }] },
 });
 
-const SYNC = readBy("templates/record.ts");
+const SYNC = readBy("resources/templates/record.ts");
 
 /**
  * The resources and annotations that a cluster template set, so that a sync keeps all others; the

@@ -2,7 +2,7 @@
 
 /** Validates the move of a cluster to the server's image sources. @module */
 
-import { sh } from "../../base/shell.ts";
+import { sh } from "../../lib/base/shell.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../labels.ts";
 import { annotationField, type Rule } from "../rules.ts";

@@ -8,8 +8,8 @@
  */
 
 import { isImporting } from "./adoption.ts";
-import type { Metadata } from "../../cosi/resource.ts";
-import type { ImageSources } from "../../lang/distribution.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import type { ImageSources } from "../../lib/lang/distribution.ts";
 import { ANNOTATION_IMAGE_SOURCES, ANNOTATION_UNPINNED_IMAGE_SOURCES } from "../labels.ts";
 
 /** The image sources of a cluster, or those that the server gives to new clusters. */

@@ -2,7 +2,7 @@
 
 /** A machine set and its machines. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   MachineSetNodeSpecSchema,
   MachineSetSpecSchema,

@@ -2,9 +2,9 @@
 
 /** Validates writes and deletions of MachineSet and MachineSetNode resources. @module */
 
-import { parseMachineId } from "../../base/ids.ts";
-import { sh } from "../../base/shell.ts";
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import type {
   MachineSetNodeSpecSchema,
   MachineSetSpecSchema,

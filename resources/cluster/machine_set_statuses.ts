@@ -2,7 +2,7 @@
 
 /** The observed state of a machine set, and its rollout slots. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   DestroyStatusSpecSchema,
   MachineSetConfigStatusSpecSchema,

@@ -3,8 +3,8 @@
 /** The resources that define a cluster, which no client may change while the cluster moves. @module */
 
 import type { DescMessage } from "@bufbuild/protobuf";
-import { sh } from "../../base/shell.ts";
-import type { Metadata, Refuse, ResourceType } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata, Refuse, ResourceType } from "../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
 import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { sh } from "../../base/shell.ts";
-import type { Metadata } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { HealthGateFailure } from "../config/health_gate_failure.ts";
 import {

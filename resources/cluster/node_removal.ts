@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import {
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,

@@ -2,7 +2,7 @@
 
 /** Refuses to cancel the removal of a machine that can no longer stay. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_REQUEST, LABEL_MACHINE_SET } from "../labels.ts";
 import { Link } from "../link/link.ts";

@@ -2,7 +2,7 @@
 
 /** Reads the machine class and the desired size from the spec of a machine set. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import {
   type MachineSetSpec_MachineAllocation,
   MachineSetSpec_MachineAllocation_Type as Allocation,

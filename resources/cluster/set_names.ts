@@ -2,8 +2,8 @@
 
 /** Finds the machine sets of a cluster by their short names. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import type { MachineSet } from "./machine_set.ts";
 
 type SetResource = Resource<typeof MachineSet>;

@@ -10,9 +10,9 @@
  * @module
  */
 
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
 

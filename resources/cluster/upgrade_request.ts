@@ -2,7 +2,7 @@
 
 /** The options of an upgrade, and when the Kubernetes pre-checks can refuse it. @module */
 
-import type { LiveView, Resource } from "../../cosi/resource.ts";
+import type { LiveView, Resource } from "../../lib/cosi/resource.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { KubernetesUpgradeStatus } from "../kubernetes/upgrade.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";

@@ -2,8 +2,8 @@
 
 /** Describes the plan of a cluster upgrade as text for the CLI and the web UI. @module */
 
-import type { LiveView, Resource } from "../../cosi/resource.ts";
-import { isLowerVersion } from "../../lang/version.ts";
+import type { LiveView, Resource } from "../../lib/cosi/resource.ts";
+import { isLowerVersion } from "../../lib/lang/version.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "./cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "./machine_set.ts";

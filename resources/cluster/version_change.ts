@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Resource } from "../../cosi/resource.ts";
-import { talosMinor } from "../../lang/version.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { isKubernetesUpgrading, KubernetesRollout } from "../kubernetes/upgrade.ts";

@@ -2,9 +2,9 @@
 
 /** Validates the Talos and Kubernetes versions in a Cluster spec. @module */
 
-import { listedNames } from "../../base/words.ts";
-import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
-import { isOlderRelease, parseVersion } from "../../lang/version.ts";
+import { listedNames } from "../../lib/base/words.ts";
+import type { Change, Refuse, Resource } from "../../lib/cosi/resource.ts";
+import { isOlderRelease, parseVersion } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { howToOffer } from "../kubernetes/kubernetes_release.ts";
 import { KubernetesRollout } from "../kubernetes/upgrade.ts";

@@ -2,9 +2,9 @@
 
 /** Validates host name patterns, address pools and the release of an assignment. @module */
 
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
-import { parseAddressPool } from "../../lang/address_pool.ts";
-import { VARIABLE_NAME } from "../../lang/yaml/variables.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import { parseAddressPool } from "../../lib/lang/address_pool.ts";
+import { VARIABLE_NAME } from "../../lib/lang/yaml/variables.ts";
 import { ClusterMachine } from "../cluster/cluster_machine.ts";
 import { ANNOTATION_HOSTNAME_PATTERN } from "../labels.ts";
 import { annotationField, defineRules, onRemoval, onWrite } from "../rules.ts";

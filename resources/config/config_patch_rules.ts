@@ -6,9 +6,9 @@
  * @module
  */
 
-import { isSameBytes } from "../../base/bytes.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import type { ConfigPatchSpec, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
   LABEL_CLUSTER,
@@ -22,7 +22,7 @@ import { ConfigPatchRequest } from "../provider/machine_request.ts";
 import { defineRules, onWrite, requireLabel, type Rule, type RuleContext } from "../rules.ts";
 import { ConfigPatch } from "./config_patch.ts";
 import { checkSecrets } from "./secret_rules.ts";
-import { compareNames } from "../../base/words.ts";
+import { compareNames } from "../../lib/base/words.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";

@@ -3,7 +3,7 @@
 /** The resources of the automatic rollback, and the patches that a machine gets during one. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   AppliedPatchesSpecSchema,
   type ConfigRollbackSpec,

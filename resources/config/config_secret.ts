@@ -2,7 +2,7 @@
 
 /** Write-only secrets, and how patches and manifest groups select them. @module */
 
-import { defineResource, type Metadata, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Metadata, type Resource } from "../../lib/cosi/resource.ts";
 import { ConfigSecretSpecSchema } from "../../proto/gen/batuta/secret_pb.ts";
 import { ANNOTATION_SECRETS } from "../labels.ts";
 

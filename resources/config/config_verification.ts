@@ -2,7 +2,7 @@
 
 /** The resources with which a rollout tests changes on one machine first. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterCanariesSpecSchema,
   ClusterProbeStatusSpecSchema,

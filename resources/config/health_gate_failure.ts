@@ -2,7 +2,7 @@
 
 /** The resources that describe a configuration change that has broken a machine. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   AutoRevertStatusSpecSchema,
   type HealthGateFailureSpec,

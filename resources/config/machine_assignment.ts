@@ -2,7 +2,7 @@
 
 /** The host names and addresses that the server assigns, and the annotations that ask for them. @module */
 
-import { defineResource, type Metadata, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Metadata, type Resource } from "../../lib/cosi/resource.ts";
 import { MachineAssignmentSpecSchema } from "../../proto/gen/batuta/membership_pb.ts";
 import { writableFor } from "../access.ts";
 import {

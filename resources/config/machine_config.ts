@@ -2,7 +2,7 @@
 
 /** The generated configuration of a machine, its inputs and its status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterMachineConfigPatchesSpecSchema,
   ClusterMachineConfigSpecSchema,

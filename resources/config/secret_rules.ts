@@ -2,9 +2,9 @@
 
 /** Validates the references of a config patch or a manifest group to write-only secrets. @module */
 
-import { sh } from "../../base/shell.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import {
   isSecretName,
   isTooMuchInserted,
@@ -12,7 +12,7 @@ import {
   referredSecrets,
   SECRET_NAME_RULE,
   SECRET_REFERENCE,
-} from "../../lang/secret_references.ts";
+} from "../../lib/lang/secret_references.ts";
 import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_MACHINE } from "../labels.ts";
 import type { RuleContext } from "../rules.ts";
 import { clusterOfScope, ConfigSecret, listedSecrets, secretId } from "./config_secret.ts";

@@ -2,7 +2,7 @@
 
 /** The keys and the status of the key management service. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterDiskKeySpecSchema,
   DeletedDiskKeySpecSchema,

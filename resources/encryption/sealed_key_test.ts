@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import {
   deriveClusterKey,
   formatRecoveryKey,

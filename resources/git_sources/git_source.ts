@@ -2,8 +2,8 @@
 
 /** Git sources, and the normal form of their settings. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import {
   type GitSourceConfig,
   GitSourceConfigSchema,

@@ -2,8 +2,8 @@
 
 /** Validates git sources. A secret need not exist yet: the source waits for it. @module */
 
-import { parseDuration } from "../../lang/duration.ts";
-import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
+import { isSecretName, SECRET_NAME_RULE } from "../../lib/lang/secret_references.ts";
 import { originOf } from "../config/credentials.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { MAX_CLUSTERS } from "../staged_upgrades/staged_upgrade_config.ts";

@@ -2,7 +2,7 @@
 
 /** The status of git sources. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   type GitSourceStatusSpec,
   GitSourceStatusSpecSchema,

@@ -2,7 +2,7 @@
 
 /** Reads and writes the annotation that marks a resource as managed by a GitOps tool. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../labels.ts";
 
 const SOURCE_PREFIX = "git source ";

@@ -2,7 +2,7 @@
 
 /** The members of a cluster in the discovery service. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { ClusterAffiliatesSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { DiscoveryAffiliateDeleteTaskSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_SERVER } from "../permissions.ts";

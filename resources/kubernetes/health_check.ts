@@ -2,7 +2,7 @@
 
 /** A health check that runs as a Job, and its status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   KubernetesHealthCheckSpecSchema,
   KubernetesHealthCheckStatusSpecSchema,

@@ -2,8 +2,8 @@
 
 /** The Kubernetes releases that the server offers besides those of its configuration. @module */
 
-import { sh } from "../../base/shell.ts";
-import { defineResource } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   KubernetesReleaseListSpecSchema,
   KubernetesReleaseSpecSchema,

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { isSameBytes } from "../../base/bytes.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { formatObjectName, objectKey, parseManifests } from "../../lang/yaml/manifests.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { formatObjectName, objectKey, parseManifests } from "../../lib/lang/yaml/manifests.ts";
 import {
   KubernetesManifestGroupSpec_Mode as Mode,
   type KubernetesManifestGroupSpecSchema,

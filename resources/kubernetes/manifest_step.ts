@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import { ANNOTATION_MANIFEST_STEP } from "../labels.ts";
 
 const OPEN_STEPS = ["checking", "pending", "unknown"] as const;

@@ -2,7 +2,7 @@
 
 /** Manifest groups, bootstrap manifests and their statuses. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   ClusterKubernetesManifestsStatusSpecSchema,
   KubernetesManifestGroupSpecSchema,

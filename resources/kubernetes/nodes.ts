@@ -2,7 +2,7 @@
 
 /** The Nodes of a cluster, as the server observes and edits them. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterKubernetesNodesSpecSchema,
   KubernetesNodeAuditResultSpecSchema,

@@ -2,7 +2,7 @@
 
 /** Services that the workload proxy exposes. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterWorkloadProxyStatusSpecSchema,
   ExposedServiceSpecSchema,

@@ -2,7 +2,7 @@
 
 /** Connections to a cluster's Kubernetes API, and their tokens. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { KubernetesSessionSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { OF_CLUSTER } from "../permissions.ts";
 import { KubernetesTokenSpecSchema } from "../../proto/gen/batuta/kubernetes_pb.ts";

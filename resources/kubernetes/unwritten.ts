@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { EmptySchema } from "@bufbuild/protobuf/wkt";
-import { defineResource, type ResourceType } from "../../cosi/resource.ts";
+import { defineResource, type ResourceType } from "../../lib/cosi/resource.ts";
 import { KubeconfigSpecSchema, KubernetesUsageSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_CLUSTER } from "../permissions.ts";
 

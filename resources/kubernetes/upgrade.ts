@@ -2,7 +2,7 @@
 
 /** Kubernetes versions, and the progress of an upgrade. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ImagePullRequestSpecSchema,
   ImagePullStatusSpecSchema,

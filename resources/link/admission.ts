@@ -2,7 +2,7 @@
 
 /** Machines that are refused, revoked or admitted again. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   JoinRefusalSpecSchema,
   MachineReadmissionSpecSchema,

@@ -2,7 +2,7 @@
 
 /** The settings with which machines and providers reach the server. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   ConnectionParamsSpecSchema,
   GRPCTunnelConfigSpecSchema,

@@ -2,7 +2,7 @@
 
 /** Join tokens and their use. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   DefaultJoinTokenSpecSchema,
   JoinTokenSpecSchema,

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { parseMachineId } from "../../base/ids.ts";
-import type { Metadata } from "../../cosi/resource.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import {
   type JoinTokenSpecSchema,
   JoinTokenStatusSpec_State,

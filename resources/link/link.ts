@@ -2,7 +2,7 @@
 
 /** A machine's tunnel, and its node token. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   LinkStatusSpecSchema,
   NodeUniqueTokenSpecSchema,

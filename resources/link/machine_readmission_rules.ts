@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { MachineReadmissionSpec } from "../../proto/gen/batuta/join_pb.ts";
 import { defineRules, onWrite } from "../rules.ts";
 import { MachineReadmission } from "./admission.ts";

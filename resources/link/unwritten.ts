@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { defineResource, type ResourceType } from "../../cosi/resource.ts";
+import { defineResource, type ResourceType } from "../../lib/cosi/resource.ts";
 import {
   PendingMachineStatusSpecSchema,
   SiderolinkSpecSchema,

@@ -2,8 +2,8 @@
 
 /** Decides which Talos versions a machine in maintenance mode can install. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
-import { parseVersion } from "../../lang/version.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { parseVersion } from "../../lib/lang/version.ts";
 import { LABEL_STATIC_MACHINE } from "../labels.ts";
 import type { MachineStatus } from "./machine.ts";
 

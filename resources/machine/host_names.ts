@@ -2,7 +2,7 @@
 
 /** Makes messages about machines readable: host names instead of UUIDs. @module */
 
-import { oneLine } from "../../base/words.ts";
+import { oneLine } from "../../lib/base/words.ts";
 
 const UUID = /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b/g;
 /**

@@ -2,7 +2,7 @@
 
 /** A machine's installation and its install disk. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { MachineInstallationSpecSchema } from "../../proto/gen/batuta/installation_pb.ts";
 import { OF_MACHINE } from "../permissions.ts";
 import {

@@ -2,7 +2,7 @@
 
 /** A machine, its labels and its status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   MachineClassSpecSchema,
   MachineLabelsSpecSchema,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { subnetContains } from "../../lang/ip.ts";
+import { subnetContains } from "../../lib/lang/ip.ts";
 import type { MachineStatusSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 /** Normalizes a host name or an address for comparison. */

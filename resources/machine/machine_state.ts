@@ -3,10 +3,10 @@
 /** Derives the state of a machine from its statuses and waits, for the CLI and the web UI. @module */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { parseSeverity, type Reason, SEVERITIES } from "../../base/reason.ts";
-import { distinctMessages, wordsOf } from "../../base/words.ts";
-import { EngineReason } from "../../cosi/reasons.ts";
-import { type Resource, writtenMs } from "../../cosi/resource.ts";
+import { parseSeverity, type Reason, SEVERITIES } from "../../lib/base/reason.ts";
+import { distinctMessages, wordsOf } from "../../lib/base/words.ts";
+import { EngineReason } from "../../lib/cosi/reasons.ts";
+import { type Resource, writtenMs } from "../../lib/cosi/resource.ts";
 import type { ControllerWaitSpec } from "../../proto/gen/batuta/engine_pb.ts";
 import {
   MachineUpgradeSpec_Standing as Upgrade,

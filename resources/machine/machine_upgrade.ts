@@ -2,7 +2,7 @@
 
 /** The Talos upgrade of one machine. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   type MachineUpgradeSpec,
   MachineUpgradeSpec_Standing as UpgradeState,

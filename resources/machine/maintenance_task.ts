@@ -9,7 +9,7 @@
  * @module
  */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   MaintenanceTaskSpecSchema,
   MaintenanceTaskStatusSpec_Step as Step,

@@ -2,7 +2,7 @@
 
 /** The auto-repair status of a cluster, and the repair steps that need a rollout slot. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterRepairStatusSpecSchema,
   type RepairCase,

@@ -2,7 +2,7 @@
 
 /** The resources with which machines are taken down within their cluster's disruption budget. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterDisruptionsSpecSchema,
   DisruptionRequestSpecSchema,

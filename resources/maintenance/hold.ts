@@ -10,9 +10,9 @@
  */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../base/reason.ts";
-import { nextCronMs } from "../../lang/cron.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { nextCronMs } from "../../lib/lang/cron.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type {
   ClusterMaintenanceSpec,

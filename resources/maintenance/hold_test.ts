@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import { findCronProblem } from "../../lang/cron.ts";
+import { findCronProblem } from "../../lib/lang/cron.ts";
 import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold, printTime } from "./hold.ts";
 

@@ -8,10 +8,10 @@
  */
 
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import type { Refuse } from "../../cosi/resource.ts";
-import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
-import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import type { Refuse } from "../../lib/cosi/resource.ts";
+import { findCronProblem, isTimeZone } from "../../lib/lang/cron.ts";
+import { PROBE_KINDS } from "../../lib/lang/probe_kinds.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { MachineSetNode } from "../cluster/machine_set.ts";

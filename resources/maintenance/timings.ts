@@ -7,7 +7,7 @@
  * @module
  */
 
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import type { ClusterMaintenanceSpec } from "../../proto/gen/batuta/maintenance_pb.ts";
 
 /** Default timeout of try mode. It is the same as in Talos. @limit Rollouts */

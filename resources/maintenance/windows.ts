@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { MaintenanceWindow } from "../../proto/gen/batuta/maintenance_pb.ts";
 
 type Window = Pick<MaintenanceWindow, "cron" | "duration" | "timeZone">;

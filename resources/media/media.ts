@@ -2,7 +2,7 @@
 
 /** Installation media, and the platforms and extensions that they can have. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   InstallationMediaConfigSpecSchema,
   InstallationMediaSpecSchema,

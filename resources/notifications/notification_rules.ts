@@ -3,9 +3,9 @@
 /** Validates notification targets and silences. A target's secrets need not exist yet. @module */
 
 import type { DescMessage } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../base/errors.ts";
-import type { Change, ResourceType } from "../../cosi/resource.ts";
-import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import type { Change, ResourceType } from "../../lib/cosi/resource.ts";
+import { isSecretName, SECRET_NAME_RULE } from "../../lib/lang/secret_references.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { defineRules, onWrite, type RuleContext } from "../rules.ts";
 import { NotificationSilence, NotificationTarget } from "./notifications.ts";

@@ -2,7 +2,7 @@
 
 /** Notification targets, silences, alerts and queued messages. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   NotificationAlertSpecSchema,
   NotificationMessageSpecSchema,

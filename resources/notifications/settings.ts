@@ -3,11 +3,11 @@
 /** Validates and normalizes notification targets and silences. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { parseMachineId } from "../../base/ids.ts";
-import { sh } from "../../base/shell.ts";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import {
   type NotificationCredentials,
   NotificationCredentialsSchema,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import {
   type MachineSetSpec,
   MachineSetSpec_MachineAllocation_Type,

@@ -2,7 +2,7 @@
 
 /** The BMC credentials of a machine. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   BMCConfigSpecSchema,
   InfraMachineBMCConfigSpecSchema,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Change, Refuse } from "../../cosi/resource.ts";
+import type { Change, Refuse } from "../../lib/cosi/resource.ts";
 import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   type InfraMachineConfigSpecSchema,

@@ -2,7 +2,7 @@
 
 /** An infrastructure provider and its health. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   InfraProviderCombinedStatusSpecSchema,
   InfraProviderHealthStatusSpecSchema,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { listedNames } from "../../base/words.ts";
+import { listedNames } from "../../lib/base/words.ts";
 import type { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { isProviderId } from "../auth/names.ts";
 import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";

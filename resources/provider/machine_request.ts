@@ -2,7 +2,7 @@
 
 /** Requests for machines from a provider, and their statuses. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterMachineRequestStatusSpecSchema,
   ConfigPatchSpecSchema,

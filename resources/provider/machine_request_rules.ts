@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Refuse } from "../../cosi/resource.ts";
-import { parseVersion } from "../../lang/version.ts";
+import type { Refuse } from "../../lib/cosi/resource.ts";
+import { parseVersion } from "../../lib/lang/version.ts";
 import {
   type MachineClassSpecSchema,
   type MachineRequestSetSpec,

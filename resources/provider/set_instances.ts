@@ -2,7 +2,7 @@
 
 /** The instances of an autoscaled machine set: its machines, and the machines that it waits for. @module */
 
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import { ClusterMachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import type { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
 import { sizeOf } from "../cluster/set_allocation.ts";

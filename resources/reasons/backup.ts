@@ -2,7 +2,7 @@
 
 /** Why an etcd backup or restore has not finished. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of etcd backups and restores. */
 export const BackupReason = defineReasons({

@@ -2,8 +2,8 @@
 
 /** All reason codes, for lookups and for the generated reference. @module */
 
-import type { Reason, ReasonDefinition } from "../../base/reason.ts";
-import { EngineReason } from "../../cosi/reasons.ts";
+import type { Reason, ReasonDefinition } from "../../lib/base/reason.ts";
+import { EngineReason } from "../../lib/cosi/reasons.ts";
 import { BackupReason } from "./backup.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";

@@ -9,7 +9,7 @@ import {
   strictEqual,
 } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { SEVERITIES, type Severity } from "../../base/reason.ts";
+import { SEVERITIES, type Severity } from "../../lib/base/reason.ts";
 import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold } from "../maintenance/hold.ts";
 import { findReason, REASON_AREAS, storedReason } from "./catalogue.ts";

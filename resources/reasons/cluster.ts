@@ -2,7 +2,7 @@
 
 /** Why a cluster or a machine set is not ready, or is not deleted yet. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about the life cycle of clusters and machine sets. */
 export const ClusterReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a machine configuration has not been generated or applied. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about machine configurations. */
 export const ConfigReason = defineReasons({

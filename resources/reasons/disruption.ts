@@ -2,8 +2,8 @@
 
 /** Why a machine is not taken down yet, or is not back in service. @module */
 
-import { defineReasons } from "../../base/reason.ts";
-import { listedNames } from "../../base/words.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
+import { listedNames } from "../../lib/base/words.ts";
 
 /** Reasons of disruption budgets, health checks and requested reboots. */
 export const DisruptionReason = defineReasons({

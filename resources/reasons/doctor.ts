@@ -2,7 +2,7 @@
 
 /** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 function finding(description: string, nextStep: string) {
   return {

@@ -2,7 +2,7 @@
 
 /** Why a machine with disk encryption is not configured, or does not boot. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about disk encryption. */
 export const EncryptionReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a change to etcd or to a control plane machine must wait. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of etcd membership and quorum checks. */
 export const EtcdReason = defineReasons({

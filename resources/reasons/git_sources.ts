@@ -2,8 +2,8 @@
 
 /** Why a git source is not in sync. @module */
 
-import { defineReasons } from "../../base/reason.ts";
-import { sh } from "../../base/shell.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
+import { sh } from "../../lib/base/shell.ts";
 
 /** Reasons of git sources. */
 export const GitSourceReason = defineReasons({

@@ -2,8 +2,8 @@
 
 /** Why the server refuses a join request. The machine shows the message in its log. @module */
 
-import { defineReasons } from "../../base/reason.ts";
-import { ctl } from "../../base/shell.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
+import { ctl } from "../../lib/base/shell.ts";
 
 /** Reasons of join refusals. */
 export const JoinReason = defineReasons({

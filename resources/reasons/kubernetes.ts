@@ -2,7 +2,7 @@
 
 /** Why objects in a Kubernetes cluster differ from their desired state. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about manifests, nodes and exposed services. */
 export const KubernetesReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a machine is not ready. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about the connection and the boot stage of a machine. */
 export const MachineReason = defineReasons({

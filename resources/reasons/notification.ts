@@ -2,7 +2,7 @@
 
 /** Why a notification target receives nothing. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of notification targets. */
 export const NotificationReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why scaling, auto-repair, a CA rotation or a Kubernetes upgrade has not finished. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of operations on a whole cluster or machine set. */
 export const OperationReason = defineReasons({

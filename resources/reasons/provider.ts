@@ -2,8 +2,8 @@
 
 /** Why an infrastructure provider has not delivered or removed a machine. @module */
 
-import { defineReasons } from "../../base/reason.ts";
-import { ctl } from "../../base/shell.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
+import { ctl } from "../../lib/base/shell.ts";
 
 /** Reasons about infrastructure providers. */
 export const ProviderReason = defineReasons({

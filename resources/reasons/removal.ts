@@ -2,7 +2,7 @@
 
 /** Why a node has not been drained, or a machine has not left its cluster. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of drains and removals. */
 export const RemovalReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a resource does not exist or is not deleted; found by `ctl explain`. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons about any resource. */
 export const ResourceReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a change could strand a machine or destroy data. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Declares a risk. Its message says what would be lost. */
 function risk(description: string, nextStep: string) {

@@ -2,8 +2,8 @@
 
 /** Why a change to a machine has not started. @module */
 
-import { defineReasons } from "../../base/reason.ts";
-import { listedNames } from "../../base/words.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
+import { listedNames } from "../../lib/base/words.ts";
 
 const NORMAL_RESTART =
   "Batuta continues when the machine is healthy, and reports a failure if that takes too long.";

@@ -2,7 +2,7 @@
 
 /** Why a staged upgrade, or one of its clusters, waits or has stopped. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of staged upgrades. */
 export const StagedUpgradeReason = defineReasons({

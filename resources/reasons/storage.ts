@@ -2,7 +2,7 @@
 
 /** Problems of the disks and the store that the server writes to. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of the server's storage. */
 export const StorageReason = defineReasons({

@@ -2,7 +2,7 @@
 
 /** Why a Talos upgrade has not finished. @module */
 
-import { defineReasons } from "../../base/reason.ts";
+import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of Talos upgrades. */
 export const UpgradeReason = defineReasons({

@@ -2,8 +2,8 @@
 
 /** The releases that a cluster with a release channel follows. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
-import { parseVersion } from "../../lang/version.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { parseVersion } from "../../lib/lang/version.ts";
 import { settingsOf } from "../cluster/settings.ts";
 import type { Versions } from "../talos/upgrade_path.ts";
 

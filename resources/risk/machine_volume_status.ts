@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { MachineVolumeStatusSpecSchema } from "../../proto/gen/batuta/risk_pb.ts";
 import { OF_MACHINE } from "../permissions.ts";
 

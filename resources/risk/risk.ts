@@ -2,8 +2,8 @@
 
 /** The resources of the risk check: acknowledgements, pending risks and the server's policy. @module */
 
-import { sh } from "../../base/shell.ts";
-import { defineResource } from "../../cosi/resource.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterRiskStatusSpecSchema,
   type Risk,

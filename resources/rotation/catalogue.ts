@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import {
   ClusterSecretsRotationStatus,
   PodRestartStatus,

@@ -2,7 +2,7 @@
 
 /** The rotation of a CA: its requests, secrets and statuses. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterSecretsRotationStatusSpecSchema,
   RotateKubernetesCASpecSchema,

@@ -2,7 +2,7 @@
 
 /** The site settings: their revisions, and the revision that each cluster uses. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import { ConfigSecretSpecSchema } from "../../proto/gen/batuta/secret_pb.ts";
 import {
   ClusterSiteSpecSchema,

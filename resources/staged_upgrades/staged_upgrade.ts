@@ -2,7 +2,7 @@
 
 /** The statuses of staged upgrades. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -3,8 +3,8 @@
 /** The StagedUpgradeConfig resource, which upgrades many clusters in waves. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { defineResource } from "../../cosi/resource.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import {
   StagedUpgradeCommandSpecSchema,
   type StagedUpgradeConfigSpec,

@@ -2,7 +2,7 @@
 
 /** Validates a StagedUpgradeConfig. Its clusters need not exist yet. @module */
 
-import { sh } from "../../base/shell.ts";
+import { sh } from "../../lib/base/shell.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { howToOffer } from "../kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";

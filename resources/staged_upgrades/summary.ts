@@ -2,8 +2,8 @@
 
 /** The texts of a staged upgrade that the server, the CLI and the web UI share. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { wordsOf } from "../../base/words.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { wordsOf } from "../../lib/base/words.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { ControllerWaitSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
 import { OF_SERVER } from "../permissions.ts";
 

@@ -2,7 +2,7 @@
 
 /** The namespaces, resource types and controllers that the API describes. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { NamespaceSpecSchema, ResourceDefinitionSpecSchema } from "../../proto/gen/cosi/meta_pb.ts";
 import { FOR_EVERYBODY, type TypePermissions } from "../permissions.ts";
 import { ControllerSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";

@@ -2,7 +2,7 @@
 
 /** The server's version, features and own state. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { FeaturesConfigSpecSchema, SysVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_EVERYBODY, OF_SERVER } from "../permissions.ts";
 import { BackendStatusSpecSchema } from "../../proto/gen/batuta/status_pb.ts";

@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Resource } from "../../cosi/resource.ts";
-import { isOlderRelease, parseRelease, talosMinor } from "../../lang/version.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { isOlderRelease, parseRelease, talosMinor } from "../../lib/lang/version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../labels.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 

@@ -2,9 +2,9 @@
 
 /** Chooses among the offered versions: the defaults of a new cluster, and the newest of a minor version. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { compareNames } from "../../base/words.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { compareNames } from "../../lib/base/words.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { canInstall } from "../machine/can_install.ts";
 import { talosOf } from "./compatibility.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";

@@ -2,7 +2,7 @@
 
 /** The system extensions of machines, and the resulting schematic. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ExtensionsConfigurationSpecSchema,
   MachineExtensionsSpecSchema,

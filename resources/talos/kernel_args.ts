@@ -2,7 +2,7 @@
 
 /** A machine's extra kernel arguments, and their status. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { KernelArgsSpecSchema, KernelArgsStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";

@@ -2,7 +2,7 @@
 
 /** Finds the name under which an image factory offers an extension that was renamed. @module */
 
-import { findNearest } from "../../base/nearest.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 
 /** Former names, or the names that machines report, and the catalog names; without the vendor. */
 const RENAMED: ReadonlyMap<string, string> = new Map([

@@ -2,7 +2,7 @@
 
 /** Connections to a machine's Talos API, and their credentials. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   TalosSessionSpecSchema,
   TalosSessionStatusSpecSchema,

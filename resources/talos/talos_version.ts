@@ -2,7 +2,7 @@
 
 /** Talos versions, and the progress of an upgrade. @module */
 
-import { defineResource, type Resource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   ClusterMachineTalosVersionSpecSchema,
   TalosUpgradeStatusSpec_Phase as Phase,

@@ -9,10 +9,10 @@
  * @module
  */
 
-import { compareNames } from "../../base/words.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { talosInside } from "../../lang/distribution.ts";
-import { parseRelease, talosMinor } from "../../lang/version.ts";
+import { compareNames } from "../../lib/base/words.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { talosInside } from "../../lib/lang/distribution.ts";
+import { parseRelease, talosMinor } from "../../lib/lang/version.ts";
 import { talosOf, whyNoKubernetesOn } from "./compatibility.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 

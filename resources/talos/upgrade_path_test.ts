@@ -2,10 +2,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { seededRandom } from "../../base/testing_random.ts";
-import { seeds } from "../../base/testing_seed.ts";
-import type { Metadata } from "../../cosi/resource.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { seeds } from "../../lib/base/testing_seed.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../labels.ts";
 import { whyNoKubernetesOn, whyNoKubernetesStep } from "./compatibility.ts";
 import { OfferedTalosVersion } from "./talos_version.ts";

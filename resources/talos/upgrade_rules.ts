@@ -2,9 +2,9 @@
 
 /** Validates system extensions, kernel arguments and health checks. @module */
 
-import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { printDuration } from "../../lang/duration.ts";
+import { printDuration } from "../../lib/lang/duration.ts";
 import { SETTINGS, settingsOf } from "../cluster/settings.ts";
 import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../labels.ts";

@@ -2,7 +2,7 @@
 
 /** The Talos resource types that the server copies from each machine into its own state. @module */
 
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import * as cluster from "./cluster.ts";
 import { TalosConfigHash } from "./config.ts";
 import * as hardware from "./hardware.ts";

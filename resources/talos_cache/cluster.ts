@@ -2,7 +2,7 @@
 
 /** The cached Talos resources about a machine's cluster. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   IdentitySpecSchema,
   InfoSpecSchema,

@@ -2,7 +2,7 @@
 
 /** The cached Talos resource about a machine's configuration. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { ConfigHashSpecSchema } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { HIDDEN } from "./access.ts";
 

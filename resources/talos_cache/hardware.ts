@@ -2,7 +2,7 @@
 
 /** The cached Talos resources about a machine's hardware. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { DiskSpecSchema, SystemDiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
 import {
   MemoryModuleSpecSchema,

@@ -2,7 +2,7 @@
 
 /** The cached Talos resources about a machine's running system. @module */
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import { LayerSchema } from "../../proto/gen/talos/resource/extensions_pb.ts";
 import {
   BootIDSpecSchema,

@@ -17,8 +17,8 @@ import {
 } from "../labels.ts";
 import type { Column } from "./print.ts";
 import { valueAt } from "./path.ts";
-import type { TypeDisplay } from "../../cosi/resource.ts";
-import { wordsOf } from "../../base/words.ts";
+import type { TypeDisplay } from "../../lib/cosi/resource.ts";
+import { wordsOf } from "../../lib/base/words.ts";
 
 const IN_SET = { cluster: LABEL_CLUSTER, "machine set": LABEL_MACHINE_SET };
 

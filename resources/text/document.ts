@@ -9,16 +9,16 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { draftOf, newMetadata } from "../../cosi/typed.ts";
-import { findNearest } from "../../base/nearest.ts";
-import type { MapNode, YamlNode, YamlText } from "../../lang/yaml/node.ts";
-import { parseYaml } from "../../lang/yaml/parse.ts";
-import { isNull } from "../../lang/yaml/resolve.ts";
-import { showKeyOf } from "../../lang/yaml/shown.ts";
-import { toValue } from "../../lang/yaml/value.ts";
-import type { Metadata } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { draftOf, newMetadata } from "../../lib/cosi/typed.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
+import type { MapNode, YamlNode, YamlText } from "../../lib/lang/yaml/node.ts";
+import { parseYaml } from "../../lib/lang/yaml/parse.ts";
+import { isNull } from "../../lib/lang/yaml/resolve.ts";
+import { showKeyOf } from "../../lib/lang/yaml/shown.ts";
+import { toValue } from "../../lib/lang/yaml/value.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { CATALOGUE } from "../catalogue.ts";
 import { readYamlSpec } from "../yaml_read.ts";
 import { describeForeign } from "./foreign.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, throws } from "node:assert/strict";
-import { CodedError, detailOf, formatError } from "../../base/errors.ts";
+import { CodedError, detailOf, formatError } from "../../lib/base/errors.ts";
 import { findReadOnlyChanges, readDocuments } from "./document.ts";
 
 const PATCH = "metadata: {type: ConfigPatches.omni.sidero.dev, id: a}\nspec:\n  data: ";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { YamlNode } from "../../lang/yaml/node.ts";
+import type { YamlNode } from "../../lib/lang/yaml/node.ts";
 
 /** Kinds of cluster templates, which have no `apiVersion`. */
 const TEMPLATE_KINDS = new Set(["Cluster", "ControlPlane", "Workers", "Machine"]);

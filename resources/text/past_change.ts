@@ -2,7 +2,7 @@
 
 /** Formats the contents of a resource in the change history. @module */
 
-import { visible } from "../../base/control_characters.ts";
+import { visible } from "../../lib/base/control_characters.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 
 /** The labels, annotations and spec as YAML, for a diff. Empty if the resource did not exist. */

@@ -2,8 +2,8 @@
 
 /** Formats the value that the JSONPath of a table column selects. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { parsePath } from "../../lang/jsonpath.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parsePath } from "../../lib/lang/jsonpath.ts";
 
 function show(value: unknown): string {
   if (value === undefined || value === null) return "";

@@ -2,9 +2,9 @@
 
 /** Formats a resource as a YAML document, using the spec text that the server sends. @module */
 
-import type { Instant, Metadata } from "../../cosi/resource.ts";
-import { parseYaml } from "../../lang/yaml/parse.ts";
-import { toValue } from "../../lang/yaml/value.ts";
+import type { Instant, Metadata } from "../../lib/cosi/resource.ts";
+import { parseYaml } from "../../lib/lang/yaml/parse.ts";
+import { toValue } from "../../lib/lang/yaml/value.ts";
 
 interface Printed {
   readonly metadata: Metadata;

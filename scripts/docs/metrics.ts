@@ -8,7 +8,7 @@
  */
 
 import { Registry } from "prom-client";
-import { createLogger } from "../../base/log.ts";
+import { createLogger } from "../../lib/base/log.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { scrapedGaugesOf } from "../../server/metrics/scraped_gauge.ts";
 import { startServer } from "../../server/serve.ts";

@@ -3,7 +3,7 @@
 /** Renders the resource reference from the catalogue and the comments of its types. @module */
 
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { writableAccess } from "../../resources/access.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { permissionsOf } from "../../resources/permissions.ts";

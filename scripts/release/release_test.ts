@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import { ROOT } from "../tree.ts";
 import { listBundledPackages } from "./sbom.ts";
 import { withSourceUrl } from "./source_url.ts";
@@ -46,13 +46,13 @@ Deno.test("listBundledPackages() lists the packages in a bundle, and no other de
 Deno.test("withSourceUrl() sets the URL for the build, and restores the file afterward", async () => {
   const file = await Deno.makeTempFile({ suffix: ".ts" });
   try {
-    await Deno.writeTextFile(file, read("base/version.ts"));
+    await Deno.writeTextFile(file, read("lib/base/version.ts"));
     throws(() => withSourceUrl(file, "example.org/batuta"), /must begin with "https/);
     {
       using _ = withSourceUrl(file, 'https://example.org/$&"');
       strictEqual((await import(file)).SOURCE_URL, 'https://example.org/$&"');
     }
-    strictEqual(await Deno.readTextFile(file), read("base/version.ts"));
+    strictEqual(await Deno.readTextFile(file), read("lib/base/version.ts"));
   } finally {
     await Deno.remove(file);
   }

@@ -4,7 +4,7 @@
 
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import { OPTIONAL_ADDONS } from "../bundle.ts";
 import { ROOT } from "../tree.ts";
 import { ARCHITECTURES, libraryPackages } from "./platforms.ts";

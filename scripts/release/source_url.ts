@@ -4,7 +4,7 @@
 
 const DECLARATION = /^export const SOURCE_URL: string = ".*";$/m;
 
-/** Writes the URL into `base/version.ts`. Disposing of the result restores the file. */
+/** Writes the URL into `lib/base/version.ts`. Disposing of the result restores the file. */
 export function withSourceUrl(file: string, url: string): Disposable {
   if (!/^https?:\/\//.test(url) || !URL.canParse(url)) {
     throw new Error(`--source-url must begin with "https://" or "http://": got "${url}"`);

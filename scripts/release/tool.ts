@@ -2,7 +2,7 @@
 
 /** Runs the external tools and the entry points of the packaging scripts. @module */
 
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 
 /** Runs a program and returns its standard output. Throws with its error output if it fails. */
 export async function runTool(

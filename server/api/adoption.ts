@@ -8,11 +8,11 @@
  */
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import type { AccessVerb } from "../../cosi/remote/access_policy.ts";
-import type { Kind } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
+import type { Kind } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { parallelismOf } from "../../controllers/safety/rollout/parallelism.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";

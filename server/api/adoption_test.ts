@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { createResource, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import {
+  createResource,
+  peekResource,
+  putResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterImportStatus } from "../../resources/cluster/handover.ts";

@@ -9,10 +9,10 @@
  */
 
 import { isServedUnauthenticated } from "../../access/permissions/methods.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import { classifyHost } from "../../lang/config/address.ts";
-import type { HttpRequest } from "../../rpc/http1/routes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
+import type { HttpRequest } from "../../lib/rpc/http1/routes.ts";
 import { checkOrigin, crossOriginError, headerOf, type Origins } from "./browsers.ts";
 
 /** The error for a call that requires authentication to be enabled. */

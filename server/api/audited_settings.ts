@@ -3,8 +3,8 @@
 /** The fields that audit events of git sources and notifications have had since 0.2.0. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 import { originOf } from "../../resources/config/credentials.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import {

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { State, StateEvent } from "../../cosi/state/state.ts";
+import { type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { State, StateEvent } from "../../lib/cosi/state/state.ts";
 import {
   createResource,
   findResource,
   newMetadata,
   putResource,
   removeResource,
-} from "../../cosi/typed.ts";
-import { poll } from "../../cosi/testing_until.ts";
+} from "../../lib/cosi/typed.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -29,7 +29,7 @@ import {
   MachineRequestStatus,
 } from "../../resources/provider/machine_request.ts";
 import { Site, SITE_ID, SiteRevision } from "../../resources/site/site.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { grant, startAuthTestServer } from "./testing_auth_server.ts";
 
 const inCluster = (name: string) => ({ [LABEL_CLUSTER]: name });

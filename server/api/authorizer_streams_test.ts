@@ -5,14 +5,14 @@
 import { equal, rejects } from "node:assert/strict";
 import { revokeKey } from "../../access/accounts/keys.ts";
 import { createAccount, destroyAccount, setLabels, setRole } from "../../access/accounts/users.ts";
-import { virtualClock } from "../../base/testing_clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { putResource, removeResource } from "../../cosi/typed.ts";
+import { virtualClock } from "../../lib/base/testing_clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { grant, outcomeOf, startAuthTestServer, type TestClient } from "./testing_auth_server.ts";
 
 const USER = "user@example.com";

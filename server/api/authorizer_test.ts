@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import type { AccessVerb } from "../../cosi/remote/access_policy.ts";
-import type { Ref, ResourceType } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
+import type { Ref, ResourceType } from "../../lib/cosi/resource.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { ANYBODY } from "./testing.ts";

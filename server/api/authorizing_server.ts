@@ -2,9 +2,9 @@
 
 /** Puts authentication and authorization in front of the handlers of a port. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { HttpHandler, HttpReply, HttpRequest } from "../../rpc/http1/routes.ts";
-import { createRpcServer, type RpcServer, type RpcServerOptions } from "../../rpc/server.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { HttpHandler, HttpReply, HttpRequest } from "../../lib/rpc/http1/routes.ts";
+import { createRpcServer, type RpcServer, type RpcServerOptions } from "../../lib/rpc/server.ts";
 import { answerPreflight, corsHeaders } from "./browsers.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { textReply } from "./http.ts";

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, fail, rejects, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { fakeResource } from "../../cosi/testing.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { createDecompressor } from "./compression/dictionary.ts";
 import { type Authorizer, createAuthorizer } from "./authorizer.ts";
 import { createAuthorizingServer } from "./authorizing_server.ts";

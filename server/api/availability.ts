@@ -8,9 +8,9 @@
  */
 
 import { isRead } from "../../access/permissions/resource_permissions.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessTarget, AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { TALOS_CACHE_NAMESPACE, TALOS_CACHE_TYPES_NAMESPACE } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { isWrite } from "../../resources/rules.ts";

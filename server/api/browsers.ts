@@ -11,12 +11,12 @@
 import type { Principal } from "../../access/permissions/principal.ts";
 import { findSession, findSessionByHash, type SessionSite } from "../../access/sign_in/sessions.ts";
 import { COVERED, ENTRIES, notAuthenticated } from "../../access/signature/signed_call.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { Metadata } from "../../rpc/grpc/metadata.ts";
-import { isGrpcWeb } from "../../rpc/grpc/web.ts";
-import { findField } from "../../rpc/http1/head.ts";
-import type { HttpReply } from "../../rpc/http1/routes.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { Metadata } from "../../lib/rpc/grpc/metadata.ts";
+import { isGrpcWeb } from "../../lib/rpc/grpc/web.ts";
+import { findField } from "../../lib/rpc/http1/head.ts";
+import type { HttpReply } from "../../lib/rpc/http1/routes.ts";
 
 /** The origins whose pages may call the API. */
 export interface Origins {

@@ -8,11 +8,11 @@
  */
 
 import { Counter, Histogram, type Registry } from "prom-client";
-import type { Logger } from "../../base/log.ts";
-import type { Telemetry } from "../../base/telemetry.ts";
-import type { CalledMethod, CallObserver } from "../../rpc/grpc/call_observer.ts";
-import { serverSpans } from "../../rpc/grpc/call_tracing.ts";
-import { statusName } from "../../rpc/grpc/status.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { Telemetry } from "../../lib/base/telemetry.ts";
+import type { CalledMethod, CallObserver } from "../../lib/rpc/grpc/call_observer.ts";
+import { serverSpans } from "../../lib/rpc/grpc/call_tracing.ts";
+import { statusName } from "../../lib/rpc/grpc/status.ts";
 
 /** Labels that name a method, as common dashboards expect them. */
 const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"] as const;

@@ -2,11 +2,11 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { Registry } from "prom-client";
-import { createLogger, silentLogger } from "../../base/log.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { rawService } from "../../rpc/grpc/service.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createLogger, silentLogger } from "../../lib/base/log.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { rawService } from "../../lib/rpc/grpc/service.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { createHttpRoutes } from "./http.ts";
 import { createCallObserver } from "./call_observer.ts";
 import { ANYBODY } from "./testing.ts";

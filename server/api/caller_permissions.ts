@@ -7,12 +7,12 @@
  * @module
  */
 
-import type { AccessPolicy, AccessTarget } from "../../cosi/remote/access_policy.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { type Content, draftOf, newMetadata, type StateView } from "../../cosi/typed.ts";
+import type { AccessPolicy, AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { type Content, draftOf, newMetadata, type StateView } from "../../lib/cosi/typed.ts";
 import {
   ClusterPermission,
   CURRENT_USER_ID,
@@ -21,7 +21,7 @@ import {
 } from "../../resources/auth/current_user.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "./authorizer.ts";
 
 /** The role required for each permission field. Unlisted fields require Operator. */

@@ -3,10 +3,10 @@
 /** Creates audit events for the changes that clients make to resources. @module */
 
 import { fromBinary, toJson } from "@bufbuild/protobuf";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";

@@ -12,8 +12,8 @@
  * @module
  */
 
-import type { Metadata } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD as GUARD,

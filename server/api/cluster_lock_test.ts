@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
-import { peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
+import { peekResource, putResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { lockGuards } from "../migrations/lock_guards.ts";
 import { type AuthTestServer, startAuthTestServer } from "./testing_auth_server.ts";

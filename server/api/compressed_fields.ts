@@ -7,8 +7,8 @@
  */
 
 import { fromBinary, type Message } from "@bufbuild/protobuf";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 
 /** The field in which clients compress the content of a type. */

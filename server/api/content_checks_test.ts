@@ -2,9 +2,9 @@
 
 import { throws } from "node:assert/strict";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { newMetadata, putResource } from "../../cosi/typed.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { newMetadata, putResource } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";

@@ -10,8 +10,8 @@ import {
 import type { SessionSite } from "../../access/sign_in/sessions.ts";
 import { findBearerToken, tokenIdOf } from "../../access/signature/bearer.ts";
 import { claimOfCall, claimOfRequest, ENTRIES } from "../../access/signature/signed_call.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { HttpRequest } from "../../rpc/http1/routes.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { HttpRequest } from "../../lib/rpc/http1/routes.ts";
 import { authenticateCookie, isOfOwnPage, type Origins } from "./browsers.ts";
 
 /** A credential that is not verified yet. */

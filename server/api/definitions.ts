@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { putResource } from "../../cosi/typed.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../proto/gen/cosi/meta_pb.ts";
 import { type NamespaceDeclaration, TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { Namespace, ResourceDefinition } from "../../resources/system/meta.ts";

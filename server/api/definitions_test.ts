@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
 import { ResourceDefinition } from "../../resources/system/meta.ts";

@@ -9,19 +9,24 @@
  * @module
  */
 
-import { isSameBytes } from "../../base/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import { checkDraft, withNameLimits } from "../../cosi/remote/request_limits.ts";
-import type { Ref } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { decideCreate, decideTeardown, decideUpdate, notFound } from "../../cosi/state/rules.ts";
-import { sameRecord } from "../../cosi/state/same_record.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import { checkDraft, withNameLimits } from "../../lib/cosi/remote/request_limits.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import {
+  decideCreate,
+  decideTeardown,
+  decideUpdate,
+  notFound,
+} from "../../lib/cosi/state/rules.ts";
+import { sameRecord } from "../../lib/cosi/state/same_record.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { createOverlay, type Overlay } from "./overlay.ts";
 import { createPolicy, type PolicyOptions } from "./policy.ts";
 import { isRemovable } from "./removals.ts";

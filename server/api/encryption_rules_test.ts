@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import type { Resource } from "../../cosi/resource.ts";
-import { fakeResource } from "../../cosi/testing.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
 import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
 import { ANNOTATION_IMPORT_IN_PROGRESS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { RuleContext } from "../../resources/rules.ts";

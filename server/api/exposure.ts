@@ -7,10 +7,10 @@
  * @module
  */
 
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import type { Config } from "../config/parse_config.ts";
-import { classifyHost } from "../../lang/config/address.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
 import { REMOVABLE } from "./removals.ts";
 
 function names(types: readonly ResourceType[]): string {

@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { ImageFactory } from "./schematics.ts";

@@ -2,9 +2,9 @@
 
 /** Lets a service follow the resources that a controller writes. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 
 /** Yields at once, and then after changes of a type, until the signal aborts. */
 export async function* changesOf(state: StateCore, type: ResourceType, signal: AbortSignal) {

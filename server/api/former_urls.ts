@@ -4,8 +4,8 @@
 
 import type { Principal } from "../../access/permissions/principal.ts";
 import { redirect } from "../../access/sign_in/browser.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import type { HttpReply, HttpRequest } from "../../rpc/http1/routes.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest } from "../../lib/rpc/http1/routes.ts";
 import { headerOf } from "./browsers.ts";
 
 /** The last request of one program and account to a former URL. */

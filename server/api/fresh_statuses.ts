@@ -10,8 +10,8 @@
  */
 
 import { isRead } from "../../access/permissions/resource_permissions.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { ok, strictEqual } from "node:assert/strict";
-import type { AccessVerb } from "../../cosi/remote/access_policy.ts";
+import type { AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

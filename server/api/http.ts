@@ -3,7 +3,7 @@
 /** The plain HTTP endpoints of the API port: `/metrics`, `/healthz` and `/readyz`. @module */
 
 import type { Registry } from "prom-client";
-import type { HttpReply, HttpRoutes } from "../../rpc/http1/routes.ts";
+import type { HttpReply, HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 
 /** The readiness of the server, with warnings for its operator. */
 export interface Readiness {

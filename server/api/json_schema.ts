@@ -11,7 +11,7 @@ import { runInNewContext } from "node:vm";
 import { Ajv, type AnySchema, type ErrorObject } from "ajv";
 import { Ajv2019 } from "ajv/dist/2019.js";
 import { Ajv2020 } from "ajv/dist/2020.js";
-import { CodedError, formatError } from "../../base/errors.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
 
 /** One validation error. The paths are JSON pointers. */

@@ -3,15 +3,15 @@
 /** Streams the stored kernel log of a machine to clients, with secrets redacted. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { type MachineId, parseMachineId } from "../../base/ids.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type MachineId, parseMachineId } from "../../lib/base/ids.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import type { LogLine } from "../../link/logs/line_feeds.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import type { MachineStore } from "../../link/logs/machine_store.ts";
 import { DataSchema } from "../../proto/gen/talos/common_pb.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "./authorizer.ts";
 import type { ManagementHandlers } from "./management.ts";
 

@@ -11,8 +11,8 @@
  */
 
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import type { Handlers, Service } from "../../rpc/grpc/service.ts";
-import { implementService } from "../../rpc/grpc/service.ts";
+import type { Handlers, Service } from "../../lib/rpc/grpc/service.ts";
+import { implementService } from "../../lib/rpc/grpc/service.ts";
 import type { ImageFactory } from "./schematics.ts";
 
 /** Batuta's name for the service. */

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects, strictEqual } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { Secret } from "../../base/redact.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { type Client, createChannel, createClient } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { type Client, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { createManagementServices, schematicHandlers } from "./management.ts";
 import { connectImageFactory } from "./schematics.ts";
 

@@ -6,10 +6,10 @@ import { isCredentialMethod, refuseBearer } from "../../access/permissions/beare
 import { lacksRole } from "../../access/permissions/cluster_permissions.ts";
 import { isProviderMethod } from "../../access/permissions/methods.ts";
 import type { Principal } from "../../access/permissions/principal.ts";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { localPartOf } from "../../resources/auth/names.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 /** Throws `permissionDenied` unless the principal has the role, or is a provider that may call it. */
 export function checkMethod(principal: Principal, { path, metadata }: Caller, wanted: Role): void {

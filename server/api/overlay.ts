@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { Kind, Ref } from "../../cosi/resource.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { compileSelection } from "../../cosi/state/selection.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import type { Kind, Ref } from "../../lib/cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { compileSelection } from "../../lib/cosi/state/selection.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 
 /** A state view with changes on top. Reads of unchanged resources go to the underlying state. */
 export interface Overlay extends StateView {

@@ -15,15 +15,15 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import { makePrivateDirectory } from "../../base/private_directory.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { makePrivateDirectory } from "../../lib/base/private_directory.ts";
 import {
   CA_LIFETIME_MS,
   type CertificateAndKey,
   createCa,
   issueCertificate,
 } from "../../talos/config/secrets/pki.ts";
-import { unlessDiskRefuses } from "../../base/disk.ts";
+import { unlessDiskRefuses } from "../../lib/base/disk.ts";
 
 const DAY_MS = 86_400_000;
 // Browsers refuse certificates that live much longer.

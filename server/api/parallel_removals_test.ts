@@ -3,11 +3,11 @@
 // Terraform deletes in parallel, so one deletion is validated while another is being committed.
 
 import { ok, rejects, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import { type Ref, refOf } from "../../cosi/resource.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { type Ref, refOf } from "../../lib/cosi/resource.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

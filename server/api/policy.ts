@@ -9,10 +9,10 @@
  */
 
 import { isRead } from "../../access/permissions/resource_permissions.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { Controller } from "../../resources/system/meta.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { createChangeRecords } from "./change_records.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { StateWriter } from "../../cosi/engine/state_writer.ts";
-import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
+import { StateWriter } from "../../lib/cosi/engine/state_writer.ts";
+import { draftOf, newMetadata, putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Controller } from "../../resources/system/meta.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";

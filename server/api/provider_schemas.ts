@@ -7,8 +7,8 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { MachineRequest, MachineRequestSet } from "../../resources/provider/machine_request.ts";

@@ -7,10 +7,10 @@
  */
 
 import { stringify } from "yaml";
-import { CodedError } from "../../base/errors.ts";
-import { REDACTED } from "../../base/redact.ts";
-import { redactTree } from "../../base/redact_tree.ts";
-import { parseValues } from "../../lang/yaml/value.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { REDACTED } from "../../lib/base/redact.ts";
+import { redactTree } from "../../lib/base/redact_tree.ts";
+import { parseValues } from "../../lib/lang/yaml/value.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import { redactUnknown } from "../../talos/config/redact_unknown.ts";
 import { isUnknownDocument } from "../../talos/config/schema/unknown_document.ts";

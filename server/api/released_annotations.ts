@@ -2,8 +2,8 @@
 
 /** Gives released clients an annotation that they read, whose content is now in a spec field. @module */
 
-import { instantMs } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ANNOTATION_LAST_CHANGE } from "../../resources/labels.ts";
 

@@ -12,11 +12,11 @@
  */
 
 import { revokeIssuedBy, revokeKey } from "../../access/accounts/keys.ts";
-import type { Removal } from "../../cosi/remote/service.ts";
-import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { notFound } from "../../cosi/state/rules.ts";
-import { putResource } from "../../cosi/typed.ts";
+import type { Removal } from "../../lib/cosi/remote/service.ts";
+import { type Kind, type Ref, refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { notFound } from "../../lib/cosi/state/rules.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { Link, NodeUniqueToken } from "../../resources/link/link.ts";

@@ -12,13 +12,13 @@
 import { create, equals, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
 import { refuseLimitedBearer } from "../../access/permissions/bearer_limits.ts";
 import type { Principal } from "../../access/permissions/principal.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { type StoredAccount, StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "./authorizer.ts";
 
 type Spec = Message & { account?: string; runAs?: StoredAccount | undefined };

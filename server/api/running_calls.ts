@@ -2,9 +2,9 @@
 
 /** Lets the unary calls of a port finish at shutdown. Streams may never end, so they do not count. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { CallObserver } from "../../lib/rpc/grpc/call_observer.ts";
 
 export interface RunningCalls {
   /** Must observe every call of the port. */

@@ -8,9 +8,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { fetchBuffered } from "../../base/http_client.ts";
-import type { Secret } from "../../base/redact.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { fetchBuffered } from "../../lib/base/http_client.ts";
+import type { Secret } from "../../lib/base/redact.ts";
 
 /** The image factory, which stores schematics and builds images from them. */
 export interface ImageFactory {

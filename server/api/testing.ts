@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import type { Caller } from "../../rpc/grpc/caller.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 
 /** An anonymous caller on loopback, without metadata. */
 export const ANYBODY: Caller = {

@@ -9,12 +9,12 @@
 
 import { create, type Message, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { ok, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import type { Change, Metadata, ResourceType } from "../../cosi/resource.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Change, Metadata, ResourceType } from "../../lib/cosi/resource.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";

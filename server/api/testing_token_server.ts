@@ -5,10 +5,10 @@
 import { createAccount } from "../../access/accounts/users.ts";
 import type { Enrolled } from "../../access/accounts/testing.ts";
 import { createBearerTokenService } from "../../access/tokens/service.ts";
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
-import { createClient } from "../../rpc/client.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { createClient } from "../../lib/rpc/client.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";
 
 /** Starts the server with an Admin and the Operator service account `ci`. */

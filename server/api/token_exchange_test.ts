@@ -9,11 +9,11 @@ import {
   GITLAB_CLAIMS,
   startIssuer,
 } from "../../access/tokens/testing_issuer.ts";
-import { putResource, removeResource } from "../../cosi/typed.ts";
+import { putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
 import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { outcomeOf } from "./testing_auth_server.ts";
 import { startTokenServer } from "./testing_token_server.ts";
 

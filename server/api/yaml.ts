@@ -3,8 +3,8 @@
 /** Renders the spec of a stored resource as YAML for the state service. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
 

@@ -8,12 +8,12 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
-import { createKeyedLock } from "../../base/keyed_lock.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import {
   type ApplyChangesReply,
   ApplyChangesReplySchema,

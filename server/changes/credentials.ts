@@ -3,15 +3,15 @@
 /** Finds the users of credentials, and keeps those that the server stores for one resource. @module */
 
 import { generatedPrefixOf } from "../../controllers/fleet/notifications/generated_spec.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import {
   findResource,
   listResources,
   putResource,
   removeResource,
   type StateView,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import {
   ConfigSecret,
   previousValuesAfter,

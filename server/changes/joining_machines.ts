@@ -13,8 +13,8 @@ import { readConfigRisks } from "../../controllers/safety/config_risk/machine_fa
 import { duplicateNameRisk, nodeNameOf } from "../../controllers/safety/config_risk/node_name.ts";
 import { summarize } from "../../controllers/safety/config_risk/summary.ts";
 import type { Risk } from "../../controllers/safety/risk/risk.ts";
-import { refOf, type Resource, type ResourceType } from "../../cosi/resource.ts";
-import { type Content, listResources, peekResource } from "../../cosi/typed.ts";
+import { refOf, type Resource, type ResourceType } from "../../lib/cosi/resource.ts";
+import { type Content, listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";

@@ -2,8 +2,8 @@
 
 /** Finds references to secrets that stay plain text, because the annotation was forgotten. @module */
 
-import { peekResource } from "../../cosi/typed.ts";
-import { referredSecrets } from "../../lang/secret_references.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
+import { referredSecrets } from "../../lib/lang/secret_references.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_SECRETS } from "../../resources/labels.ts";

@@ -2,13 +2,13 @@
 
 /** What the services that only write resources have in common. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { sh } from "../../base/shell.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, removeResource } from "../../cosi/typed.ts";
-import type { CallContext } from "../../rpc/grpc/service.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource, removeResource } from "../../lib/cosi/typed.ts";
+import type { CallContext } from "../../lib/rpc/grpc/service.ts";
 import { untilFound } from "../api/following.ts";
 
 /** Returns a resource that a request names. */

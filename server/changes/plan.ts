@@ -4,9 +4,9 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { parseMachineId } from "../../base/ids.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";

@@ -3,14 +3,14 @@
 /** Implements the controllers' port for change sets. @module */
 
 import { ANONYMOUS, type Principal } from "../../access/permissions/principal.ts";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import {
   type Actor,
   type ChangePort,
   SERVER_IDENTITY,
 } from "../../controllers/shared/change_port.ts";
-import { Code, errorCodeOfStatus } from "../../rpc/grpc/status.ts";
-import { changeMessageOf } from "../../templates/change_messages.ts";
+import { Code, errorCodeOfStatus } from "../../lib/rpc/grpc/status.ts";
+import { changeMessageOf } from "../../resources/templates/change_messages.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { principalOfStored } from "../api/run_as.ts";
 import type { Requester } from "../view/preview/trial.ts";

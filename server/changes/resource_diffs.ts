@@ -9,8 +9,8 @@
 
 import { fromBinary, toJson } from "@bufbuild/protobuf";
 import { stringify } from "yaml";
-import { REDACTED } from "../../base/redact.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { REDACTED } from "../../lib/base/redact.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";

@@ -8,18 +8,18 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import type { Ref } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import {
   ConfigSecret,
   secretNameOf,
   secretScopeOf,
   SOPS_SECRET_PREFIX,
 } from "../../resources/config/config_secret.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import type { Overlay } from "../api/overlay.ts";
 import {

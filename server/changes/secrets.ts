@@ -3,18 +3,18 @@
 /** Checks, stores and records the versions of write-only secrets. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import {
   draftOf,
   newMetadata,
   peekResource,
   selectionOf,
   type StateView,
-} from "../../cosi/typed.ts";
-import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
+} from "../../lib/cosi/typed.ts";
+import { isSecretName, SECRET_NAME_RULE } from "../../lib/lang/secret_references.ts";
 import { PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
 import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -30,7 +30,7 @@ import {
 import { originOf } from "../../resources/config/credentials.ts";
 import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { nextSecretSpec, usersOfCredential } from "./credentials.ts";
 import type { ChangeHistory } from "./history/change_history.ts";

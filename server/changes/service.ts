@@ -7,7 +7,7 @@ import {
   ChangeSetService,
   type RunRequest,
 } from "../../proto/gen/batuta/change_set_pb.ts";
-import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
 import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";

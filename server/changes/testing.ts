@@ -3,9 +3,9 @@
 /** Builds the changes of a change set in tests and benchmarks. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { type Content, draftOf, newMetadata } from "../../cosi/typed.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { type Content, draftOf, newMetadata } from "../../lib/cosi/typed.ts";
 import { type Change, ChangeSchema, Operation } from "../../proto/gen/batuta/preview_pb.ts";
 
 /** Applies a resource; with a version, updates that version. */

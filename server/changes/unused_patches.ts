@@ -2,8 +2,8 @@
 
 /** Finds the written config patches whose labels select no machine, usually by a typo. @module */
 
-import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

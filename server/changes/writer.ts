@@ -10,15 +10,15 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { retryOnConflict } from "../../base/retry.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { Phase, Ref, ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { describeRef } from "../../cosi/state/rules.ts";
-import type { ResourceDraft, State } from "../../cosi/state/state.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { Phase, Ref, ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { describeRef } from "../../lib/cosi/state/rules.ts";
+import type { ResourceDraft, State } from "../../lib/cosi/state/state.ts";
 import type { Problem } from "../../proto/gen/batuta/preview_pb.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { isMove } from "../../resources/cluster/node_move_rules.ts";

@@ -2,8 +2,13 @@
 
 /** The `acme` section of the server configuration. @module */
 
-import { key, optionalKey, type Parsed, section } from "../../lang/config/schema.ts";
-import { parseBind, parseFlag, parseOptionalSecret, parseText } from "../../lang/config/values.ts";
+import { key, optionalKey, type Parsed, section } from "../../lib/lang/config/schema.ts";
+import {
+  parseBind,
+  parseFlag,
+  parseOptionalSecret,
+  parseText,
+} from "../../lib/lang/config/values.ts";
 
 function parseDirectoryUrl(value: unknown): Parsed<string> {
   const url = typeof value === "string" ? URL.parse(value) : null;

@@ -8,8 +8,8 @@
 
 import { isIP } from "node:net";
 import { dirname, join } from "node:path";
-import { formatHostPort } from "../../lang/host_port.ts";
-import { classifyHost } from "../../lang/config/address.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
 
 type Settings = Omit<ConfigDocument, "talosVersions" | "state" | "imageFactory">;

@@ -2,13 +2,13 @@
 
 /** The `audit` section of the server configuration. @module */
 
-import { key, optionalKey, section } from "../../lang/config/schema.ts";
+import { key, optionalKey, section } from "../../lib/lang/config/schema.ts";
 import {
   parseDatabasePath,
   parseFlag,
   parseSize,
   parseTimeSpan,
-} from "../../lang/config/values.ts";
+} from "../../lib/lang/config/values.ts";
 
 /** Below this size, the database's own overhead would leave no room for events. */
 const SMALLEST_BYTES = 1 << 20;

@@ -5,8 +5,8 @@
 import { CREATE_USERS } from "./create_users_section.ts";
 import { OIDC } from "./oidc_section.ts";
 import { SAML } from "./saml_section.ts";
-import { key, section } from "../../lang/config/schema.ts";
-import { parseFlag, parseTimeSpan } from "../../lang/config/values.ts";
+import { key, section } from "../../lib/lang/config/schema.ts";
+import { parseFlag, parseTimeSpan } from "../../lib/lang/config/values.ts";
 
 /** The authentication settings. */
 export const AUTH = section({

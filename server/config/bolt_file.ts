@@ -2,7 +2,7 @@
 
 /** Recognizes a BoltDB file where the state's SQLite file is expected. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /** The magic number of a Bolt file follows the header of its first page. */
 const [MAGIC, MAGIC_AT] = [0xed0cdaed, 16];

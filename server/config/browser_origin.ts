@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { parseOrigin } from "../../lang/config/values.ts";
+import { parseOrigin } from "../../lib/lang/config/values.ts";
 
 /** Parses an origin and normalizes it to the form that browsers send. */
 export function parseBrowserOrigin(value: unknown): ReturnType<typeof parseOrigin> {

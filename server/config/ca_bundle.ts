@@ -3,9 +3,9 @@
 /** Reads the file that `site.caBundle` or `outbound.caBundle` names. @module */
 
 import { X509Certificate } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
-import { trustAuthorities } from "../../base/http_client.ts";
-import { silentLogger } from "../../base/log.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { trustAuthorities } from "../../lib/base/http_client.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 
 /** Every machine configuration contains the bundle. */
 const MAX_BYTES = 64 << 10;

@@ -10,9 +10,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { dirname } from "node:path";
-import { formatError } from "../../base/errors.ts";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { normalizeKey } from "../../rpc/stream/tls.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
+import { normalizeKey } from "../../lib/rpc/stream/tls.ts";
 import { apiHostOf, formerApiHostsOf, secureJoinHostsOf } from "./api_url.ts";
 import { refuseBoltFile } from "./bolt_file.ts";
 import { readCaBundle } from "./ca_bundle.ts";

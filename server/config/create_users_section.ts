@@ -2,7 +2,7 @@
 
 /** The `auth.createUsers` section of the server configuration. @module */
 
-import { list, type Parsed, requiredKey, section } from "../../lang/config/schema.ts";
+import { list, type Parsed, requiredKey, section } from "../../lib/lang/config/schema.ts";
 import { isSsoLabel } from "../../resources/auth/saml_label_rule_rules.ts";
 
 function parseDomain(value: unknown): Parsed<string> {

@@ -8,8 +8,8 @@
  */
 
 import { createHash } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
-import { fetchBuffered } from "../../base/http_client.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { fetchBuffered } from "../../lib/base/http_client.ts";
 
 /** The only supported dictionary. Frames refer to it by its ID. */
 export const DICTIONARY = {

@@ -2,8 +2,8 @@
 
 /** The `discovery` section of the server configuration. @module */
 
-import { optionalKey, section } from "../../lang/config/schema.ts";
-import { parseBind } from "../../lang/config/values.ts";
+import { optionalKey, section } from "../../lib/lang/config/schema.ts";
+import { parseBind } from "../../lib/lang/config/values.ts";
 import { flag, keyPlace, optionalText } from "./keys.ts";
 
 /** The embedded discovery service. */

@@ -2,10 +2,10 @@
 
 /** The `distribution` setting, and the keys that override its defaults. @module */
 
-import { optionalKey, type Parsed, parserOf, type ValueOf } from "../../lang/config/schema.ts";
-import { anyCasePattern } from "../../lang/json_schema.ts";
-import { parseOneOf, parseOrigin } from "../../lang/config/values.ts";
-import { type Distribution, DISTRIBUTION_IDS, DISTRIBUTIONS } from "../../lang/distribution.ts";
+import { optionalKey, type Parsed, parserOf, type ValueOf } from "../../lib/lang/config/schema.ts";
+import { anyCasePattern } from "../../lib/lang/json_schema.ts";
+import { parseOneOf, parseOrigin } from "../../lib/lang/config/values.ts";
+import { type Distribution, DISTRIBUTION_IDS, DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 import type { IMAGE_FACTORY } from "./image_factory_section.ts";
 
 function parseRegistry(value: unknown): Parsed<string> {

@@ -30,7 +30,7 @@ import {
   requiredKey,
   section,
   type ValueOf,
-} from "../../lang/config/schema.ts";
+} from "../../lib/lang/config/schema.ts";
 import {
   parseAnyText,
   parseDatabasePath,
@@ -48,7 +48,7 @@ import {
   parseTimeSpan,
   parseVersion,
   parseWebUrl,
-} from "../../lang/config/values.ts";
+} from "../../lib/lang/config/values.ts";
 import { bind, flag, keyPlace, optionalText } from "./keys.ts";
 import { PERMISSIONS } from "./permissions_section.ts";
 import { REGISTRY } from "./registry_section.ts";

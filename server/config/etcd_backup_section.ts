@@ -2,14 +2,14 @@
 
 /** The `etcdBackup` section of the server configuration. @module */
 
-import { key, optionalKey, section } from "../../lang/config/schema.ts";
+import { key, optionalKey, section } from "../../lib/lang/config/schema.ts";
 import {
   parseIntegerInRange,
   parseOneOf,
   parseSize,
   parseText,
   parseTimeSpan,
-} from "../../lang/config/values.ts";
+} from "../../lib/lang/config/values.ts";
 import { flag, recoveryKeys } from "./keys.ts";
 
 function kept(fallback: number, doc: string) {

@@ -2,8 +2,8 @@
 
 /** The URLs that the server still serves after a change of its address. @module */
 
-import { list, type Report, requiredKey } from "../../lang/config/schema.ts";
-import { type MachineApiUrl, parseMachineApiUrl } from "../../lang/config/values.ts";
+import { list, type Report, requiredKey } from "../../lib/lang/config/schema.ts";
+import { type MachineApiUrl, parseMachineApiUrl } from "../../lib/lang/config/values.ts";
 import { parseBrowserOrigin } from "./browser_origin.ts";
 
 /** The key `formerMachineApiUrls`. */

@@ -9,14 +9,14 @@ import {
   type Parsed,
   requiredKey,
   section,
-} from "../../lang/config/schema.ts";
+} from "../../lib/lang/config/schema.ts";
 import {
   parseAnyText,
   parseOptionalSecret,
   parseOptionalWebUrl,
   parseVersion,
   parseWebUrl,
-} from "../../lang/config/values.ts";
+} from "../../lib/lang/config/values.ts";
 import { parseInstallerTemplate } from "./installer_template.ts";
 import { flag } from "./keys.ts";
 

@@ -2,10 +2,10 @@
 
 /** Parses and validates the configured template for the installer image reference. @module */
 
-import { codeOf, formatError } from "../../base/errors.ts";
-import { parseTemplate, type Template } from "../../lang/template/template.ts";
-import type { Parsed } from "../../lang/config/schema.ts";
-import type { InstallerFields, InstallerTemplate } from "../../lang/distribution.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { parseTemplate, type Template } from "../../lib/lang/template/template.ts";
+import type { Parsed } from "../../lib/lang/config/schema.ts";
+import type { InstallerFields, InstallerTemplate } from "../../lib/lang/distribution.ts";
 
 const SAMPLE: InstallerFields = {
   Host: "factory.example.org",

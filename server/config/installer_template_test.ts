@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { ok, strictEqual } from "node:assert/strict";
-import type { InstallerFields } from "../../lang/distribution.ts";
+import type { InstallerFields } from "../../lib/lang/distribution.ts";
 import { parseInstallerTemplate } from "./installer_template.ts";
 
 const FIELDS: InstallerFields = {

@@ -2,9 +2,9 @@
 
 /** Shorthands for common kinds of configuration keys. @module */
 
-import { key, list, optionalKey, requiredKey, type Schema } from "../../lang/config/schema.ts";
-import { parseBind, parseFlag, parseKeyLocation, parseText } from "../../lang/config/values.ts";
-import type { HostPort } from "../../lang/host_port.ts";
+import { key, list, optionalKey, requiredKey, type Schema } from "../../lib/lang/config/schema.ts";
+import { parseBind, parseFlag, parseKeyLocation, parseText } from "../../lib/lang/config/values.ts";
+import type { HostPort } from "../../lib/lang/host_port.ts";
 
 /** A boolean key. */
 export function flag(fallback: boolean, doc: string): Schema<boolean> {

@@ -2,8 +2,8 @@
 
 /** The `kms` section of the server configuration. @module */
 
-import { list, requiredKey, section } from "../../lang/config/schema.ts";
-import { parseKeyLocation } from "../../lang/config/values.ts";
+import { list, requiredKey, section } from "../../lib/lang/config/schema.ts";
+import { parseKeyLocation } from "../../lib/lang/config/values.ts";
 import { flag } from "./keys.ts";
 
 /** The key management service that unlocks the disks of machines. */

@@ -2,14 +2,14 @@
 
 /** The `kubernetesProxy` section of the server configuration. @module */
 
-import { key, optionalKey, section } from "../../lang/config/schema.ts";
+import { key, optionalKey, section } from "../../lib/lang/config/schema.ts";
 import {
   parseBind,
   parseFlag,
   parseIntegerInRange,
   parseOrigin,
-} from "../../lang/config/values.ts";
-import type { HostPort } from "../../lang/host_port.ts";
+} from "../../lib/lang/config/values.ts";
+import type { HostPort } from "../../lib/lang/host_port.ts";
 
 const DEFAULT_PORT = 8095;
 

@@ -2,11 +2,11 @@
 
 /** The `kubernetesReleases` section of the server configuration. @module */
 
-import { optionalKey, section, type ValueOf } from "../../lang/config/schema.ts";
-import { parseOrigin } from "../../lang/config/values.ts";
-import { kubernetesRepository } from "../../lang/distribution.ts";
-import type { Endpoint } from "../../registry/origin.ts";
-import { parseReference, registryUrl, type Repository } from "../../registry/reference.ts";
+import { optionalKey, section, type ValueOf } from "../../lib/lang/config/schema.ts";
+import { parseOrigin } from "../../lib/lang/config/values.ts";
+import { kubernetesRepository } from "../../lib/lang/distribution.ts";
+import type { Endpoint } from "../../adapters/registry/origin.ts";
+import { parseReference, registryUrl, type Repository } from "../../adapters/registry/reference.ts";
 import { flag } from "./keys.ts";
 
 /** How the server learns of Kubernetes releases. */

@@ -12,15 +12,15 @@ import {
   requiredKey,
   section,
   type ValueOf,
-} from "../../lang/config/schema.ts";
+} from "../../lib/lang/config/schema.ts";
 import {
   parseIntegerInRange,
   parseOrigin,
   parseTimeSpan,
   parseVersion,
-} from "../../lang/config/values.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
-import { parsePrefix } from "../../lang/ip.ts";
+} from "../../lib/lang/config/values.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
+import { parsePrefix } from "../../lib/lang/ip.ts";
 import { bind, flag, optionalText } from "./keys.ts";
 
 function parseNetwork(value: unknown): Parsed<string> {

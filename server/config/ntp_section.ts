@@ -2,7 +2,7 @@
 
 /** The `ntp` section of the server configuration. @module */
 
-import { section } from "../../lang/config/schema.ts";
+import { section } from "../../lib/lang/config/schema.ts";
 import { bind, flag } from "./keys.ts";
 
 /** The built-in time server. */

@@ -2,7 +2,7 @@
 
 /** The `auth.oidc` section of the server configuration. @module */
 
-import { isSafeUrl } from "../../lang/config/address.ts";
+import { isSafeUrl } from "../../lib/lang/config/address.ts";
 import {
   key,
   list,
@@ -10,8 +10,8 @@ import {
   type Parsed,
   requiredKey,
   section,
-} from "../../lang/config/schema.ts";
-import { parseFlag, parseOneOf, parseText, parseWebUrl } from "../../lang/config/values.ts";
+} from "../../lib/lang/config/schema.ts";
+import { parseFlag, parseOneOf, parseText, parseWebUrl } from "../../lib/lang/config/values.ts";
 
 /** Keeps the URL as written, because a trailing slash makes it a different issuer. */
 export function parseProviderUrl(value: unknown): Parsed<string> {

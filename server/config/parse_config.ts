@@ -3,11 +3,11 @@
 /** Parses and validates the server configuration, and fills in derived defaults. @module */
 
 import { dirname, join } from "node:path";
-import { Secret } from "../../base/redact.ts";
-import { readConfigText } from "../../lang/config/read.ts";
-import type { Distribution, InstallerTemplate } from "../../lang/distribution.ts";
-import { installerTemplateOf } from "../../lang/template/installer.ts";
-import type { HostPort } from "../../lang/host_port.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import { readConfigText } from "../../lib/lang/config/read.ts";
+import type { Distribution, InstallerTemplate } from "../../lib/lang/distribution.ts";
+import { installerTemplateOf } from "../../lib/lang/template/installer.ts";
+import type { HostPort } from "../../lib/lang/host_port.ts";
 import { resolveDistribution } from "./distribution_keys.ts";
 import { type ConfigDocument, DOCUMENT } from "./document.ts";
 import { checkRules, type PartialDocument } from "./rules.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type Config, parseConfig } from "./parse_config.ts";
-import type { Violation } from "../../lang/config/schema.ts";
+import type { Violation } from "../../lib/lang/config/schema.ts";
 
 const MINIMAL = `
 machineApiAdvertisedUrl: grpc://batuta.example.org:8090

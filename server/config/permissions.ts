@@ -10,8 +10,8 @@
  */
 
 import { dirname, join, resolve } from "node:path";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { registryUrl } from "../../registry/reference.ts";
+import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
+import { registryUrl } from "../../adapters/registry/reference.ts";
 import { apiDirectoryOf } from "./api_url.ts";
 import { DOCUMENT } from "./document.ts";
 import { kubernetesProxyAddressOf } from "./kubernetes_proxy_section.ts";
@@ -68,7 +68,7 @@ export function serverPermissionsOf(config: Config, host: PermissionHost): Serve
       ),
       ...hasChild ? ["PATH"] : [],
     ]),
-    // The shell stops etcd when the server is killed (`base/child.ts`).
+    // The shell stops etcd when the server is killed (`lib/base/child.ts`).
     run: hasChild ? ["sh"] : [],
     net: allowedHosts === undefined ||
       unique([

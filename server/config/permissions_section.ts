@@ -10,8 +10,8 @@ import {
   requiredKey,
   type Schema,
   section,
-} from "../../lang/config/schema.ts";
-import { parsePrefix } from "../../lang/ip.ts";
+} from "../../lib/lang/config/schema.ts";
+import { parsePrefix } from "../../lib/lang/ip.ts";
 
 const NAME = /^(?:\*\.)?[a-z\d_-]+(?:\.[a-z\d_-]+)*$/;
 

@@ -3,7 +3,7 @@
 /** The `registry` section of the server configuration, and the addresses that follow from it. @module */
 
 import { dirname, join } from "node:path";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import {
   key,
   list,
@@ -13,9 +13,9 @@ import {
   requiredKey,
   section,
   type ValueOf,
-} from "../../lang/config/schema.ts";
-import { parseOrigin, parseSize } from "../../lang/config/values.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
+} from "../../lib/lang/config/schema.ts";
+import { parseOrigin, parseSize } from "../../lib/lang/config/values.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { bind, flag, keyPlace, optionalText } from "./keys.ts";
 import { REGISTRY_PORT } from "./tunnel_ports.ts";
 

@@ -2,7 +2,7 @@
 
 /** The `risks` section of the server configuration. @module */
 
-import { section } from "../../lang/config/schema.ts";
+import { section } from "../../lib/lang/config/schema.ts";
 import { flag } from "./keys.ts";
 
 /** The check of changes that could strand a machine or destroy data. */

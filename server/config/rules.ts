@@ -4,18 +4,18 @@
 
 import { checkFormerUrls } from "./former_urls.ts";
 import { isIP } from "node:net";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { classifyHost, isSafeUrl } from "../../lang/config/address.ts";
+import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
+import { classifyHost, isSafeUrl } from "../../lib/lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
-import type { Report } from "../../lang/config/schema.ts";
-import { hasIpHost } from "../../lang/config/values.ts";
+import type { Report } from "../../lib/lang/config/schema.ts";
+import { hasIpHost } from "../../lib/lang/config/values.ts";
 import { checkNetboot } from "./netboot_section.ts";
 import { checkPermissions } from "./permissions_section.ts";
 import { checkSite } from "./site_section.ts";
 import type { KeySource } from "./state_key.ts";
 import { checkRegistry } from "./registry_section.ts";
 import { checkWorkloadProxy } from "./workload_proxy_section.ts";
-import { KMS_PORT } from "../../base/tunnel.ts";
+import { KMS_PORT } from "../../lib/base/tunnel.ts";
 import { DISCOVERY_PORT, REGISTRY_PORT } from "./tunnel_ports.ts";
 
 /** A document from which all invalid values are missing. */

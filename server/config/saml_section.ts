@@ -2,8 +2,8 @@
 
 /** The `auth.saml` section of the server configuration. @module */
 
-import { key, optionalKey, type Parsed, section } from "../../lang/config/schema.ts";
-import { parseText } from "../../lang/config/values.ts";
+import { key, optionalKey, type Parsed, section } from "../../lib/lang/config/schema.ts";
+import { parseText } from "../../lib/lang/config/values.ts";
 import { parseProviderUrl } from "./oidc_section.ts";
 
 function text(syntax: string, doc: string) {

@@ -2,8 +2,8 @@
 
 /** The `serverBackup` section of the server configuration. @module */
 
-import { optionalKey, section } from "../../lang/config/schema.ts";
-import { parseTimeSpan } from "../../lang/config/values.ts";
+import { optionalKey, section } from "../../lib/lang/config/schema.ts";
+import { parseTimeSpan } from "../../lib/lang/config/values.ts";
 import { recoveryKeys } from "./keys.ts";
 
 /** Backups of the server's own state. `etcdBackup` sets their location and retention. */

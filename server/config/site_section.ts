@@ -11,8 +11,8 @@ import {
   type Report,
   requiredKey,
   section,
-} from "../../lang/config/schema.ts";
-import { parseAnyText, parseOptionalSecret, parseWebUrl } from "../../lang/config/values.ts";
+} from "../../lib/lang/config/schema.ts";
+import { parseAnyText, parseOptionalSecret, parseWebUrl } from "../../lib/lang/config/values.ts";
 import { flag, optionalText } from "./keys.ts";
 
 const HOST_NAME = /^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/;

@@ -2,9 +2,9 @@
 
 /** The key `api.sourceUrl` of the server configuration. @module */
 
-import { SOURCE_URL } from "../../base/version.ts";
-import { key } from "../../lang/config/schema.ts";
-import { parseOptionalWebUrl } from "../../lang/config/values.ts";
+import { SOURCE_URL } from "../../lib/base/version.ts";
+import { key } from "../../lib/lang/config/schema.ts";
+import { parseOptionalWebUrl } from "../../lib/lang/config/values.ts";
 
 /** Where users get the source code of the running server. */
 export const SOURCE_URL_KEY = key({

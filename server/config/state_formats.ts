@@ -6,7 +6,7 @@
  * @module
  */
 
-/** The notes, keyed by the state format that introduces the changes (`cosi/store/format.ts`). */
+/** The notes, keyed by the state format that introduces the changes (`lib/cosi/store/format.ts`). */
 const CHANGES: Readonly<Record<number, readonly string[]>> = {
   2: [
     "Clusters, machine sets and machines get further statuses, and finalizers that only this " +

@@ -8,8 +8,8 @@
  */
 
 import { join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import { Secret } from "../../base/redact.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { Secret } from "../../lib/base/redact.ts";
 
 /** Where a key comes from; exactly one source is given. */
 export interface KeySource {

@@ -2,7 +2,7 @@
 
 /** The `state` section of the server configuration. @module */
 
-import { key, list, optionalKey, requiredKey, section } from "../../lang/config/schema.ts";
+import { key, list, optionalKey, requiredKey, section } from "../../lib/lang/config/schema.ts";
 import {
   parseAnyText,
   parseDatabasePath,
@@ -10,7 +10,7 @@ import {
   parseText,
   parseTimeSpan,
   parseWebUrl,
-} from "../../lang/config/values.ts";
+} from "../../lib/lang/config/values.ts";
 import { keyPlace, optionalText } from "./keys.ts";
 
 /** The source of a state encryption key. */

@@ -2,8 +2,8 @@
 
 /** Locates the state for commands that open it without a server. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { StoreTarget } from "../../cosi/store/stopped.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StoreTarget } from "../../lib/cosi/store/stopped.ts";
 import type { Config } from "./parse_config.ts";
 
 /** @param doing Completes "Cannot" in the error for a state in memory. */

@@ -2,9 +2,15 @@
 
 /** The `workloadProxy` section of the server configuration. @module */
 
-import { classifyHost } from "../../lang/config/address.ts";
-import { key, optionalKey, type Parsed, type Report, section } from "../../lang/config/schema.ts";
-import { parseBind, parseText } from "../../lang/config/values.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
+import {
+  key,
+  optionalKey,
+  type Parsed,
+  type Report,
+  section,
+} from "../../lib/lang/config/schema.ts";
+import { parseBind, parseText } from "../../lib/lang/config/values.ts";
 
 function isLocal(url: string): boolean {
   return /(?:^|\.)localhost$/.test(new URL(url).hostname);

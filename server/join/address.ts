@@ -2,8 +2,8 @@
 
 /** Allocates the address of a machine inside the WireGuard tunnel. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import {
   type RandomBytes,
   randomNodeAddress,

@@ -41,8 +41,8 @@
  * @module
  */
 
-import type { MachineId } from "../../base/ids.ts";
-import type { Reason } from "../../base/reason.ts";
+import type { MachineId } from "../../lib/base/ids.ts";
+import type { Reason } from "../../lib/base/reason.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 
 /** The result of validating the presented join token. */

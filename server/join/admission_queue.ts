@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import type { JoinRequest } from "../../link/provision/provision.ts";
 
 export interface AdmissionQueueOptions {

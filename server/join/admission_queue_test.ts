@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import type { MachineId } from "../../base/ids.ts";
-import { Secret } from "../../base/redact.ts";
+import type { MachineId } from "../../lib/base/ids.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import type { JoinRequest } from "../../link/provision/provision.ts";
 import { createAdmissionQueue } from "./admission_queue.ts";
 

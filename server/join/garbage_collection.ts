@@ -10,20 +10,20 @@
  * @module
  */
 
-import { type Clock, earliestMs, latestMs } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { periodic, type Reconciler } from "../../cosi/engine/reconciler.ts";
-import { refOf, type Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { longLoops } from "../../cosi/state/slices.ts";
+import { type Clock, earliestMs, latestMs } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { periodic, type Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { refOf, type Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { longLoops } from "../../lib/cosi/state/slices.ts";
 import {
   decoded,
   listResources,
   peekResource,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import {
   ANNOTATION_FORGOTTEN_AT,
   LABEL_MACHINE_REQUEST,

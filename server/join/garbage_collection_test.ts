@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
 import { Link, NodeUniqueToken } from "../../resources/link/link.ts";

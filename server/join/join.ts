@@ -7,13 +7,13 @@
  */
 
 import type { AuditAction } from "../../access/audit/event.ts";
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { createKeyedLock } from "../../base/keyed_lock.ts";
-import type { Logger } from "../../base/log.ts";
-import { refOf, type Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { decoded, peekResource } from "../../cosi/typed.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { refOf, type Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { decoded, peekResource } from "../../lib/cosi/typed.ts";
 import { type RandomBytes, SERVER_ADDRESS } from "../../link/addresses.ts";
 import type { JoinPort, JoinReply, JoinRequest } from "../../link/provision/provision.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
@@ -41,13 +41,13 @@ import {
   isReadmittedFrom,
   readRegisteredMachine,
 } from "./registered_machine.ts";
-import { createRateLimit } from "../../base/rate_limit.ts";
+import { createRateLimit } from "../../lib/base/rate_limit.ts";
 import type { JoinRefusals } from "./refusals.ts";
 import { isRevoked } from "./revocations.ts";
 import { createTokenUses, type TokenUses } from "./token_uses.ts";
 import { type AdmissionQueue, createAdmissionQueue } from "./admission_queue.ts";
 import { isWipedBy } from "./provided.ts";
-import { deferring, isWriteRefused } from "../../cosi/state/write_outage.ts";
+import { deferring, isWriteRefused } from "../../lib/cosi/state/write_outage.ts";
 
 /** Counts decisions, without tokens or machine IDs. */
 export interface AdmissionMetrics {

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { MachineId } from "../../base/ids.ts";
-import { silentLogger } from "../../base/log.ts";
-import { Secret } from "../../base/redact.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { MachineId } from "../../lib/base/ids.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import type { JoinPort, JoinRequest } from "../../link/provision/provision.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
@@ -32,7 +32,7 @@ import {
   peekResource,
   putResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001" as MachineId;
 const TOKEN = JSON.stringify({ Fingerprint: "f", Token: "node-token" });

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { printedForms } from "../../lang/secret_references.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { printedForms } from "../../lib/lang/secret_references.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigSecret, valuesOf } from "../../resources/config/config_secret.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
@@ -15,7 +15,7 @@ import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { NodeUniqueToken } from "../../resources/link/link.ts";
 import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import { SiteSecret } from "../../resources/site/site.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { nodeTokenSecret } from "./node_token_value.ts";
 import { defaultToken } from "./tokens.ts";
 

@@ -7,14 +7,14 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
-import { type Metadata, refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { type Metadata, refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { PeerStats, PeerTable } from "../../link/peers.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
-import { peekResource, replaceResource } from "../../cosi/typed.ts";
+import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 
 /**
  * A peer that sent nothing for this long is down: machines send a packet every 25 s, so two in a

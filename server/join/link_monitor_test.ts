@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import type { PeerStats } from "../../link/peers.ts";
 import { Link } from "../../resources/link/link.ts";
 import { createLinkMonitor } from "./link_monitor.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const START_MS = 1_700_000_000_000;

@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Resource } from "../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { ANNOTATION_FORGOTTEN_AT, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
 import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { expiryMs, limitsOf } from "../../resources/link/join_token_terms.ts";

@@ -2,10 +2,15 @@
 
 /** Creates or updates the Link of an admitted machine. @module */
 
-import { retryOnConflict } from "../../base/retry.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  createResource,
+  peekResource,
+  removeResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import type { JoinPort, JoinRequest } from "../../link/provision/provision.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,

@@ -2,8 +2,8 @@
 
 /** Probes whether a registered machine is alive, by connecting to its Talos API port. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
 import { Link } from "../../resources/link/link.ts";
 import { TALOS_API_PORT } from "../../talos/target.ts";

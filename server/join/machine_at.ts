@@ -2,8 +2,8 @@
 
 /** Identifies a caller inside the tunnel. WireGuard authenticates its address. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { LABEL_MACHINE_ADDRESS } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 

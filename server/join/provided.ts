@@ -7,8 +7,8 @@
  * @module
  */
 
-import { type Metadata, refOf } from "../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { type Metadata, refOf } from "../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {

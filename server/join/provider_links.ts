@@ -7,10 +7,15 @@
  * @module
  */
 
-import type { Reconciler } from "../../cosi/engine/reconciler.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  listResources,
+  peekResource,
+  removeResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE,

@@ -11,8 +11,8 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { physicalMacAddresses } from "../../controllers/machines/link/hardware.ts";
 import type { PeerTable } from "../../link/peers.ts";
 import type { TalosApi } from "../../talos/api.ts";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import type { PeerConfig } from "../../link/peers.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";

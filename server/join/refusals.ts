@@ -9,12 +9,12 @@
  * @module
  */
 
-import { type Clock, earliestMs } from "../../base/clock.ts";
-import type { Reason } from "../../base/reason.ts";
-import { instantMs } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { type Clock, earliestMs } from "../../lib/base/clock.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { JoinRefusal, StrangerRefusal } from "../../resources/link/admission.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 
 /** Records refusals. */
 export interface JoinRefusals {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { StrangerRefusal } from "../../resources/link/admission.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 import { createJoinRefusals } from "./refusals.ts";

@@ -6,13 +6,13 @@
  * @module
  */
 
-import { KMS_ENDPOINT } from "../../base/tunnel.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { KMS_ENDPOINT } from "../../lib/base/tunnel.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { isFingerprintOf, physicalMacAddresses } from "../../controllers/machines/link/hardware.ts";
 import { credentialsOf } from "../../controllers/shared/talos_target.ts";
-import { parsePeerIp } from "../../lang/ip.ts";
+import { parsePeerIp } from "../../lib/lang/ip.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

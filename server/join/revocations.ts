@@ -8,12 +8,17 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { sh } from "../../base/shell.ts";
-import type { Reconciler, Watch } from "../../cosi/engine/reconciler.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Reconciler, Watch } from "../../lib/cosi/engine/reconciler.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  peekResource,
+  putResource,
+  removeResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import { ANNOTATION_NODE_TOKEN_RESET, ANNOTATION_REVOKED_KEY } from "../../resources/labels.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
 import { MachineReadmission, MachineRevocation } from "../../resources/link/admission.ts";

@@ -11,14 +11,14 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { REQUEST_STATUS_CONTROLLER } from "../../controllers/clusters/provider/cluster_machine_request_status.ts";
-import type { Reconciler } from "../../cosi/engine/reconciler.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { selectionOf } from "../../cosi/typed.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { selectionOf } from "../../lib/cosi/typed.ts";
 import {
   ANNOTATION_ABANDONED,
   LABEL_INFRA_PROVIDER_ID,

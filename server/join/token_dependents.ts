@@ -7,7 +7,7 @@
  * @module
  */
 
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { NodeUniqueTokenStatusSpec_State } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token.ts";

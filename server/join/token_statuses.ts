@@ -10,19 +10,19 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Reconciler, Watch } from "../../cosi/engine/reconciler.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { longLoops } from "../../cosi/state/slices.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { Reconciler, Watch } from "../../lib/cosi/engine/reconciler.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { longLoops } from "../../lib/cosi/state/slices.ts";
 import {
   type Content,
   peekResource,
   putResource,
   removeResource,
   selectionOf,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
 import {
   ANNOTATION_DEPENDENTS,

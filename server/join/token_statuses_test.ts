@@ -2,13 +2,13 @@
 
 import { ok } from "node:assert/strict";
 import { inspect } from "node:util";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { startRuntime } from "../../cosi/engine/runtime.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import { tokenStatusReconciler } from "./token_statuses.ts";

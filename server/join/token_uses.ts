@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import type { JoinRequest } from "../../link/provision/provision.ts";
 import { LABEL_JOIN_TOKEN } from "../../resources/labels.ts";
 import { JoinToken, JoinTokenUsage, JoinTokenUse } from "../../resources/link/join_token.ts";

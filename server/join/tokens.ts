@@ -2,9 +2,9 @@
 
 /** Validates plain and signed join tokens against the stored tokens and providers. @module */
 
-import { codeOf } from "../../base/errors.ts";
-import type { Secret } from "../../base/redact.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import type { Secret } from "../../lib/base/redact.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { LABEL_WAS_DEFAULT } from "../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
@@ -22,7 +22,7 @@ import {
   parseJoinToken,
 } from "../../talos/config/join_token.ts";
 import type { TokenVerdict } from "./admission.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 
 /** Validates a presented token. The result never contains the token. */
 export function validateJoinToken(

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { Secret } from "../../base/redact.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import {

@@ -11,19 +11,19 @@
  */
 
 import { createHash, timingSafeEqual } from "node:crypto";
-import { type Clock, validityOf } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { type Clock, validityOf } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { trustdService, type TrustPort } from "../../link/provision/trustd.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
-import { createRpcServer, type RpcServer } from "../../rpc/server.ts";
-import type { IncomingStream, StreamListener } from "../../rpc/stream/stream.ts";
-import { wrapTlsServer } from "../../rpc/stream/tls.ts";
+import type { CallObserver } from "../../lib/rpc/grpc/call_observer.ts";
+import { createRpcServer, type RpcServer } from "../../lib/rpc/server.ts";
+import type { IncomingStream, StreamListener } from "../../lib/rpc/stream/stream.ts";
+import { wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import { type Bundle, bundleOfSecrets, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
 import {
   issueMachineServerCertificate,
@@ -31,7 +31,7 @@ import {
   signMachineServerRequest,
 } from "../../talos/config/secrets/certificates.ts";
 import { type CertificateAndKey, parseRequest } from "../../talos/config/secrets/pki.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { machineAt } from "./machine_at.ts";
 
 export interface TrustdOptions {

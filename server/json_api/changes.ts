@@ -3,7 +3,7 @@
 /** Runs the writes of the JSON API as change sets, and turns a refused plan into an error. @module */
 
 import { create, type JsonObject, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import type { Ref } from "../../cosi/resource.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
 import {
   type ApplyChangesReply,
   type ChangePlan,
@@ -22,7 +22,7 @@ import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { clusterOfRisk, RiskAcknowledgement, unacknowledgedOf } from "../../resources/risk/risk.ts";
-import { errorCodeOfStatus } from "../../rpc/grpc/status.ts";
+import { errorCodeOfStatus } from "../../lib/rpc/grpc/status.ts";
 import { refuseUnlock } from "./cluster_lock.ts";
 import { decodeJson, invalid } from "./decode.ts";
 import { apiError } from "./errors.ts";

@@ -2,9 +2,9 @@
 
 /** Keeps a script that writes the same Cluster again from removing a lock that it has not seen. @module */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { type Ref, refOf } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { type Ref, refOf } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { type Change, Operation } from "../../proto/gen/batuta/preview_pb.ts";
 import { CURRENT_USER_ID, CurrentUser } from "../../resources/auth/current_user.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -16,13 +16,13 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 import { MetadataSchema, ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { contentOf, isWellKnown } from "./bytes_fields.ts";
 import { findType, getType } from "./types_by_name.ts";
 import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
-import { tooManyItems } from "../../rpc/grpc/item_limit.ts";
+import { tooManyItems } from "../../lib/rpc/grpc/item_limit.ts";
 
 /** Far more than any message needs. It bounds the recursion over a request. */
 const MAX_DEPTH = 32;

@@ -17,9 +17,9 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
-import { codeOf } from "../../base/errors.ts";
-import { type Instant, instantMs } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { type Instant, instantMs } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { COMPRESSED, type Decompress } from "../../resources/yaml_spec.ts";

@@ -3,7 +3,7 @@
 /** The one form of an error in the JSON API, and its HTTP status. @module */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
 import { ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { type Schema, type Schemas, TEXT } from "./schemas.ts";
 

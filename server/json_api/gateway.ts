@@ -11,11 +11,11 @@
  */
 
 import type { JsonValue } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
-import type { Service, ServiceMethod } from "../../rpc/grpc/service.ts";
-import type { Exchange, Gateway } from "../../rpc/http1/gateway.ts";
+import type { Service, ServiceMethod } from "../../lib/rpc/grpc/service.ts";
+import type { Exchange, Gateway } from "../../lib/rpc/http1/gateway.ts";
 import { answerPreflight, corsHeaders, crossOriginError, type Origins } from "../api/browsers.ts";
 import { CHANGES_ROUTE } from "./changes.ts";
 import { invalid, parseBody } from "./decode.ts";

@@ -2,7 +2,7 @@
 
 /** Builds the OpenAPI document from the routes. @module */
 
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import { errorSchema } from "./errors.ts";
 import { PARAMETERS } from "./query.ts";
 import { BASE_PATH, type Operation, type Route } from "./route.ts";

@@ -3,8 +3,8 @@
 /** Short routes for everyday operations. Each only builds the request of a gRPC method. @module */
 
 import type { DescMessage, DescMethod, JsonValue, MessageInitShape } from "@bufbuild/protobuf";
-import { refOf } from "../../cosi/resource.ts";
-import { notFound } from "../../cosi/state/rules.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { notFound } from "../../lib/cosi/state/rules.ts";
 import {
   ChangePlanSchema,
   ScaleOperationSchema,
@@ -21,7 +21,7 @@ import {
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { EtcdManualBackup } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { decodeMessage } from "../../rpc/grpc/service.ts";
+import { decodeMessage } from "../../lib/rpc/grpc/service.ts";
 import {
   applyChange,
   replyOf,

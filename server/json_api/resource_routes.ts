@@ -3,15 +3,15 @@
 /** The routes that read, watch and write the resources of every type in the catalogue. @module */
 
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { decodeEvents } from "../../cosi/remote/event_wire.ts";
-import { writeListRequest, writeWatchRequest } from "../../cosi/remote/request_wire.ts";
-import { type Ref, refOf, type ResourceType } from "../../cosi/resource.ts";
-import { compareCodePoints } from "../../cosi/state/label_query.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { notFound } from "../../cosi/state/rules.ts";
-import type { Selection } from "../../cosi/state/state.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { decodeEvents } from "../../lib/cosi/remote/event_wire.ts";
+import { writeListRequest, writeWatchRequest } from "../../lib/cosi/remote/request_wire.ts";
+import { type Ref, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { compareCodePoints } from "../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { notFound } from "../../lib/cosi/state/rules.ts";
+import type { Selection } from "../../lib/cosi/state/state.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import { MetadataSchema, State } from "../../proto/gen/cosi/resource_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";

@@ -10,12 +10,12 @@ import type {
   MessageInitShape,
   MessageShape,
 } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { writeGetRequest } from "../../cosi/remote/request_wire.ts";
-import type { Ref } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { writeGetRequest } from "../../lib/cosi/remote/request_wire.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
-import { decodeMessage, encodeMessage } from "../../rpc/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "../../lib/rpc/grpc/service.ts";
 import type { JsonEncoder } from "./encode.ts";
 import type { Query } from "./query.ts";
 import type { Schema, Schemas } from "./schemas.ts";

@@ -2,8 +2,8 @@
 
 /** Finds the route of a request. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 import { invalid } from "./decode.ts";
 import { apiError } from "./errors.ts";
 import { BASE_PATH, type Route } from "./route.ts";

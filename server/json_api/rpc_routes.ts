@@ -4,11 +4,16 @@
 
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { methodRequirement } from "../../access/permissions/methods.ts";
-import { CodedError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { decodeMessage, encodeMessage, mapStream, type Service } from "../../rpc/grpc/service.ts";
+import {
+  decodeMessage,
+  encodeMessage,
+  mapStream,
+  type Service,
+} from "../../lib/rpc/grpc/service.ts";
 import { decodeJson } from "./decode.ts";
 import { tooLarge } from "./errors.ts";
 import { firstOf, pathOf, type Route } from "./route.ts";

@@ -4,7 +4,7 @@
 
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence as Presence } from "@bufbuild/protobuf/wkt";
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { ResourceSchema } from "../../proto/gen/cosi/resource_pb.ts";
 import { contentOf, isWellKnown } from "./bytes_fields.ts";
 import { compressedPairOf } from "./encode.ts";

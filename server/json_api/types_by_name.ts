@@ -2,9 +2,9 @@
 
 /** The names of resource types in URLs. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 

@@ -3,9 +3,9 @@
 /** Defines the metrics of clusters: readiness, machines, versions, upgrades and backups. @module */
 
 import type { Registry } from "prom-client";
-import type { Clock } from "../../base/clock.ts";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import {
   EtcdBackupStatusSpec_Status as BackupStatus,
   KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,

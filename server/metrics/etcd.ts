@@ -10,9 +10,9 @@
  */
 
 import type { Registry } from "prom-client";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import { targetOf } from "../../controllers/shared/talos_target.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import type { EtcdRosterMember } from "../../proto/gen/batuta/membership_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { EtcdRoster } from "../../resources/cluster/control_plane.ts";

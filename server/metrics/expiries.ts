@@ -5,8 +5,8 @@
 import { X509Certificate } from "node:crypto";
 import { expiryOf } from "../../access/accounts/keys.ts";
 import type { Expiry } from "../../controllers/fleet/alerts/server.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { decoded, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { decoded, listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { kindOf, nameOf } from "../../resources/auth/names.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";

@@ -3,7 +3,7 @@
 /** Defines the metric that counts machines by state. @module */
 
 import type { Registry } from "prom-client";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import { MachineState } from "../../proto/gen/batuta/view_pb.ts";
 import type { Fleet, Lease } from "../view/fleet/table.ts";
 import { scrapedGauge } from "./scraped_gauge.ts";

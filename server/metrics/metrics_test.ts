@@ -3,10 +3,10 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Gauge, Registry } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { putResource, removeResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { StagedUpgradeSpec_Phase as StagedPhase } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   ClusterStatusSpec_Phase as Phase,

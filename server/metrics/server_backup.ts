@@ -3,8 +3,8 @@
 /** Defines the metrics of the server's own backups. @module */
 
 import type { Registry } from "prom-client";
-import { instantMs, type Resource } from "../../cosi/resource.ts";
-import { listResources, type StateView } from "../../cosi/typed.ts";
+import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import { listResources, type StateView } from "../../lib/cosi/typed.ts";
 import { serverBackupOverdueMs, ServerBackupStatus } from "../../resources/backup/server_backup.ts";
 import { scrapedGauge } from "./scraped_gauge.ts";
 

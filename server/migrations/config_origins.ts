@@ -6,8 +6,8 @@ import {
   hashAttempt,
   hashUserInputs,
 } from "../../controllers/config/generate/config_inputs.ts";
-import { readInputs } from "../../cosi/inputs.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { readInputs } from "../../lib/cosi/inputs.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { ConfigOriginSchema } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";

@@ -2,8 +2,8 @@
 
 import { strictEqual } from "node:assert/strict";
 import { generateMember, textOf } from "../../controllers/config/generate/testing_member.ts";
-import { fakeResource } from "../../cosi/testing.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import {

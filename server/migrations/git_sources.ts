@@ -3,7 +3,7 @@
 /** Release 0.2.0 stored credentials inside each git source, and statuses without an owner. @module */
 
 import { create, fromBinary } from "@bufbuild/protobuf";
-import { draftOf, listResources } from "../../cosi/typed.ts";
+import { draftOf, listResources } from "../../lib/cosi/typed.ts";
 import { StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
 import { GitSourceSpecSchema } from "../../proto/gen/batuta/git_source_pb.ts";
 import { GIT_SOURCE_CONTROLLER, GitSource } from "../../resources/git_sources/git_source.ts";

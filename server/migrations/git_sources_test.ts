@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, ok } from "node:assert/strict";
-import { createResource, listResources, peekResource } from "../../cosi/typed.ts";
-import { isSecretName } from "../../lang/secret_references.ts";
+import { createResource, listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { isSecretName } from "../../lib/lang/secret_references.ts";
 import { GitSourceSpecSchema } from "../../proto/gen/batuta/git_source_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import {

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { configOrigins } from "./config_origins.ts";
 import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";

@@ -2,10 +2,10 @@
 
 /** The interface of a migration step, and the write that most steps need. @module */
 
-import type { Awaitable } from "../../base/awaitable.ts";
-import type { Metadata, Resource, ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { type Content, decoded, draftOf, hasContent } from "../../cosi/typed.ts";
+import type { Awaitable } from "../../lib/base/awaitable.ts";
+import type { Metadata, Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { type Content, decoded, draftOf, hasContent } from "../../lib/cosi/typed.ts";
 
 /**
  * Converts data of an earlier release. A step recognizes old data by its shape, and removes that

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import type { Metadata } from "../../cosi/resource.ts";
-import { draftOf, listResources, newMetadata } from "../../cosi/typed.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { draftOf, listResources, newMetadata } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { type Migration, rewrite } from "./migration.ts";
 import { migrateWithKills } from "./testing.ts";

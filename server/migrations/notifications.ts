@@ -9,9 +9,9 @@
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { configOf } from "../../controllers/fleet/notifications/generated_spec.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { draftOf, peekResource, putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { draftOf, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import {
   NotificationSilenceSpecSchema,
   NotificationTargetSpecSchema,

@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepEqual, doesNotMatch, ok } from "node:assert/strict";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
-import { isSecretName } from "../../lang/secret_references.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { isSecretName } from "../../lib/lang/secret_references.ts";
 import {
   NotificationSilenceSpecSchema,
   NotificationTargetSpecSchema,

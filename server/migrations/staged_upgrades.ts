@@ -2,7 +2,7 @@
 
 /** Release 0.2.0 stored the settings and the progress of a staged upgrade in one resource. @module */
 
-import { draftOf, listResources, putResource } from "../../cosi/typed.ts";
+import { draftOf, listResources, putResource } from "../../lib/cosi/typed.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   configOf,

@@ -3,11 +3,11 @@
 /** Checks that a migration can be interrupted and repeated. @module */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import { createState, type StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { extendStore } from "../../cosi/state/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { extendStore } from "../../lib/cosi/state/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import type { Migration } from "./migration.ts";
 
 /** All resources of a state. */

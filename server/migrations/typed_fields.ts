@@ -9,7 +9,7 @@
 
 import { create, type Message, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
+import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
 import {
   GateState,
   type MachineRemoval,

@@ -4,8 +4,8 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { toJson } from "@bufbuild/protobuf";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { createResource, peekResource } from "../../cosi/typed.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { createResource, peekResource } from "../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { SecretRotation } from "../../resources/rotation/rotation.ts";
 import { SchematicConfiguration } from "../../resources/talos/extensions.ts";

@@ -12,11 +12,11 @@
 import { Buffer } from "node:buffer";
 import { hkdfSync } from "node:crypto";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { type Chunks, readChunks } from "../../backups/chunks.ts";
-import { CodedError } from "../../base/errors.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { longLoops } from "../../cosi/state/slices.ts";
-import { createCodec } from "../../cosi/store/codec.ts";
+import { type Chunks, readChunks } from "../../adapters/backups/chunks.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { longLoops } from "../../lib/cosi/state/slices.ts";
+import { createCodec } from "../../lib/cosi/store/codec.ts";
 import {
   type ServerBackupPart_Head,
   ServerBackupPartSchema,

@@ -2,11 +2,11 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { codeOf } from "../../base/errors.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { caseCount, SEED } from "../../base/testing_seed.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { newMetadata } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { caseCount, SEED } from "../../lib/base/testing_seed.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import { decodeContent, encodeContent } from "./backup_content.ts";
 
 const HEAD = { version: "1", stateFormat: 5, configuration: "a: b", files: [], stateKeys: [] };

@@ -3,16 +3,16 @@
 /** Finds and opens a server backup in a bucket, a folder or a file, without a server. @module */
 
 import { basename, dirname, resolve } from "node:path";
-import { listBackups } from "../../backups/archive.ts";
-import { readChunks } from "../../backups/chunks.ts";
-import { openFolderStore } from "../../backups/folder_store.ts";
-import { decryptBackup, type DecryptionKey } from "../../backups/format.ts";
-import type { Bucket } from "../../backups/s3_client.ts";
-import { openS3Store } from "../../backups/s3_store.ts";
-import type { Store } from "../../backups/store.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { readFormat } from "../../cosi/store/format.ts";
+import { listBackups } from "../../adapters/backups/archive.ts";
+import { readChunks } from "../../adapters/backups/chunks.ts";
+import { openFolderStore } from "../../adapters/backups/folder_store.ts";
+import { decryptBackup, type DecryptionKey } from "../../adapters/backups/format.ts";
+import type { Bucket } from "../../adapters/backups/s3_client.ts";
+import { openS3Store } from "../../adapters/backups/s3_store.ts";
+import type { Store } from "../../adapters/backups/store.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { readFormat } from "../../lib/cosi/store/format.ts";
 import { type BackupHead, backupKeyOf, decodeContent, SERVERS_FOLDER } from "./backup_content.ts";
 
 /** A backup file that may be restored. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { fail, rejects, strictEqual } from "node:assert/strict";
-import { openArchive } from "../../backups/archive.ts";
-import { openFolderStore } from "../../backups/folder_store.ts";
-import { systemClock } from "../../base/clock.ts";
+import { openArchive } from "../../adapters/backups/archive.ts";
+import { openFolderStore } from "../../adapters/backups/folder_store.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { encodeContent } from "./backup_content.ts";
 import { findServerBackups, openServerBackup } from "./backup_source.ts";
 

@@ -2,9 +2,9 @@
 
 /** Compares the cordons of a cluster's nodes with the drains that a restored state records. @module */
 
-import { sh } from "../../base/shell.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

@@ -11,10 +11,10 @@
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { sh } from "../../base/shell.ts";
+import { sh } from "../../lib/base/shell.ts";
 import { documentsOf, redactedText } from "../../controllers/config/config_text.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

@@ -9,10 +9,10 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
-import { sh } from "../../base/shell.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
-import { versionOfImage } from "../../lang/version.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
+import { versionOfImage } from "../../lib/lang/version.ts";
 import { KubernetesRolloutSpec_ComponentSchema as ComponentSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

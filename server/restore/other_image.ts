@@ -14,8 +14,8 @@ import {
 } from "../../controllers/config/install/install_image.ts";
 import { readMachineSettings } from "../../controllers/shared/machine_settings.ts";
 import { isSameSchematic } from "../../controllers/config/image/system_image.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, replaceResource } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { SchematicConfiguration } from "../../resources/talos/extensions.ts";

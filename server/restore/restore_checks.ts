@@ -12,13 +12,13 @@
  */
 
 import { clone } from "@bufbuild/protobuf";
-import type { Clock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { sh } from "../../base/shell.ts";
-import type { Reconciler } from "../../cosi/engine/reconciler.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { sh } from "../../lib/base/shell.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
   createResource,
   listResources,
@@ -26,7 +26,7 @@ import {
   putResource,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type { MaintenancePause } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { StagedUpgradeCommandSpec_Verb as Verb } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -45,7 +45,7 @@ import { findDifferences } from "./differences.ts";
 import { readBack, type ReadBackPorts } from "./read_back.ts";
 import { findOtherCordons } from "./cordons.ts";
 import type { Difference } from "./newer_versions.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";

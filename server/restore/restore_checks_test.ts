@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger as log } from "../../base/log.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger as log } from "../../lib/base/log.ts";
 import { redactedText } from "../../controllers/config/config_text.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { type Content, peekResource, putResource } from "../../cosi/typed.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { type Content, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";

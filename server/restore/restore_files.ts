@@ -10,9 +10,9 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { identityToRecipient } from "age-encryption";
-import { writeAtomically } from "../../backups/folder_store.ts";
-import { isSameBytes } from "../../base/bytes.ts";
-import { CodedError, ifExists } from "../../base/errors.ts";
+import { writeAtomically } from "../../adapters/backups/folder_store.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { CodedError, ifExists } from "../../lib/base/errors.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import { CA_FILES, hostFilesOf } from "../config/host_files.ts";
 import type { Config } from "../config/parse_config.ts";

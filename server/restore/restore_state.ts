@@ -3,16 +3,16 @@
 /** Writes the resources of a server backup into the configured state store. @module */
 
 import { join } from "node:path";
-import { createState } from "../../cosi/state/core.ts";
-import { importState } from "../../cosi/store/backup/import_state.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { importState } from "../../lib/cosi/store/backup/import_state.ts";
 import {
   describeFile,
   type FileStoreKind,
   writeManifest,
-} from "../../cosi/store/backup/manifest.ts";
-import type { StateKeys } from "../../cosi/store/codec.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import type { StoreTarget } from "../../cosi/store/stopped.ts";
+} from "../../lib/cosi/store/backup/manifest.ts";
+import type { StateKeys } from "../../lib/cosi/store/codec.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import type { StoreTarget } from "../../lib/cosi/store/stopped.ts";
 import type { OpenedBackup } from "./backup_source.ts";
 import { beginRestoreChecks } from "./restore_checks.ts";
 

@@ -11,16 +11,16 @@
  */
 
 import { createHash } from "node:crypto";
-import { instantMs, type Metadata, type ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import { instantMs, type Metadata, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import {
   decoded,
   listResources,
   putResource,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { Identity, PublicKey, User } from "../../resources/auth/accounts.ts";
 import { hasLostRule, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";

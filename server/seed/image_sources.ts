@@ -2,10 +2,10 @@
 
 /** Publishes the image sources of the server configuration, for clusters to pin. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource, putResource, type StateView } from "../../cosi/typed.ts";
-import type { Distribution } from "../../lang/distribution.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource, putResource, type StateView } from "../../lib/cosi/typed.ts";
+import type { Distribution } from "../../lib/lang/distribution.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { formatSources, sourcesOf } from "../../resources/cluster/image_sources.ts";
 import {

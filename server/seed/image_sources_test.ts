@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import {

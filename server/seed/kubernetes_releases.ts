@@ -7,14 +7,14 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { compareNames } from "../../base/words.ts";
-import type { Reconciler } from "../../cosi/engine/reconciler.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { connectOrigins } from "../../registry/origin.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { compareNames } from "../../lib/base/words.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { connectOrigins } from "../../adapters/registry/origin.ts";
 import {
   isReleaseVersion,
   KubernetesRelease,

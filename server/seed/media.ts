@@ -2,8 +2,8 @@
 
 /** Publishes the platforms, boards and boot media types that clients can choose from. @module */
 
-import type { State } from "../../cosi/state/state.ts";
-import { putResource } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import {
   PlatformConfigSpec_Arch as Arch,
   PlatformConfigSpec_BootMethod as Boot,

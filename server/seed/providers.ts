@@ -7,10 +7,10 @@
  * @module
  */
 
-import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { Selection } from "../../cosi/state/state.ts";
+import { type Kind, type Ref, refOf } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { Selection } from "../../lib/cosi/state/state.ts";
 import type { RandomBytes } from "../../link/addresses.ts";
 import { ANNOTATION_PROVIDER_ORIGIN, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
 import {
@@ -30,12 +30,12 @@ import {
   InfraProviderStatus,
 } from "../../resources/provider/infra_provider.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
-import { formatMachineApiUrl } from "../../lang/config/address.ts";
+import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { joinConfigWithSite, publicSite } from "./site_media.ts";
 import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
-import { peekResource, putResource, removeResource, selectionOf } from "../../cosi/typed.ts";
+import { peekResource, putResource, removeResource, selectionOf } from "../../lib/cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
 import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
 

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { Secret } from "../../base/redact.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { type RandomBytes, SERVER_ADDRESS, TUNNEL_PREFIX } from "../../link/addresses.ts";
 import { generateKey, publicKeyOf } from "../../link/wireguard/keys.ts";
 import {
@@ -28,8 +28,8 @@ import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { FeaturesConfig, SysVersion } from "../../resources/system/server.ts";
 import { ANNOTATION_SOURCE_URL } from "../../resources/labels.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
-import { formatMachineApiUrl } from "../../lang/config/address.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
+import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import {
   imageSourceAnnotations,
@@ -42,7 +42,7 @@ import { seedSite } from "./site.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 
 /** The ID of the ServerIdentity and of the other SideroLink singleton resources. */

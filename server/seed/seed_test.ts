@@ -2,10 +2,10 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
-import { findResource, listResources, putResource } from "../../cosi/typed.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
+import { findResource, listResources, putResource } from "../../lib/cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import {
   Config as ServerIdentity,

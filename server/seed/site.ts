@@ -8,8 +8,8 @@
  */
 
 import { create, equals } from "@bufbuild/protobuf";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { type SiteRevisionSpec, SiteRevisionSpecSchema } from "../../proto/gen/batuta/site_pb.ts";
 import {
   MOVED_REVISION_PREFIX,

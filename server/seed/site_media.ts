@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import {
   FIRST_INLINE,
   INLINE,
@@ -18,9 +18,9 @@ import {
   withSiteDocuments,
 } from "../../controllers/config/image/site_arguments.ts";
 import { ConnectionParam } from "../../resources/link/join_config.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import { talosInside } from "../../lang/distribution.ts";
-import { talosMinor } from "../../lang/version.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import { talosInside } from "../../lib/lang/distribution.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Site, SITE_ID, SiteRevision } from "../../resources/site/site.ts";

@@ -2,9 +2,9 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert/strict";
 import { zstdDecompressSync } from "node:zlib";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { ProviderJoinConfig } from "../../resources/link/join_config.ts";
 import { Site, SiteRevision } from "../../resources/site/site.ts";

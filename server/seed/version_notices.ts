@@ -2,7 +2,7 @@
 
 /** The words with which the version list and the doctor say that this server is too old. @module */
 
-import { compareNames, listedNames } from "../../base/words.ts";
+import { compareNames, listedNames } from "../../lib/base/words.ts";
 import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
 import { isNewerThanSchema } from "../../talos/config/schema/unknown_document.ts";
 

@@ -9,17 +9,17 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { createKeyedLock } from "../../base/keyed_lock.ts";
-import type { Logger } from "../../base/log.ts";
-import { compareNames } from "../../base/words.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResources, putResource, removeResource } from "../../cosi/typed.ts";
-import { talosInside } from "../../lang/distribution.ts";
-import { talosMinor } from "../../lang/version.ts";
-import { compareKeys } from "../../lang/yaml/key_order.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { compareNames } from "../../lib/base/words.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { talosInside } from "../../lib/lang/distribution.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
+import { compareKeys } from "../../lib/lang/yaml/key_order.ts";
 import {
   KubernetesRelease,
   KubernetesReleaseList,

@@ -11,13 +11,13 @@
 
 import { createHash } from "node:crypto";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { isSameBytes } from "../../base/bytes.ts";
-import { codeOf } from "../../base/errors.ts";
-import { Slab } from "../../base/slab.ts";
-import type { Ref } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { Selection, WriteOptions } from "../../cosi/state/state.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { Slab } from "../../lib/base/slab.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { Selection, WriteOptions } from "../../lib/cosi/state/state.ts";
 import { MachineConfigSpecSchema } from "../../proto/gen/talos/config_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
@@ -30,7 +30,7 @@ import { TalosMachineStatus, TalosVersion } from "../../resources/talos_cache/ru
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import type { CachedResource, ReflectorEvent } from "../../talos/reflector.ts";
-import { listResources, newMetadata, selectionOf } from "../../cosi/typed.ts";
+import { listResources, newMetadata, selectionOf } from "../../lib/cosi/typed.ts";
 
 /** The owner of all copies. The name is stored, so changing it requires a migration. */
 const OWNER = "talos.Mirror";

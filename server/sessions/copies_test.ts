@@ -3,9 +3,9 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { MachineConfigSpecSchema } from "../../proto/gen/talos/config_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { TalosConfigHash } from "../../resources/talos_cache/config.ts";
@@ -13,7 +13,7 @@ import { TalosHostnameStatus, TalosLinkStatus } from "../../resources/talos_cach
 import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import type { CachedResource } from "../../talos/reflector.ts";
 import { createCachedCopies } from "./copies.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 
 const NETWORK = { namespace: "network", type: TalosHostnameStatus.type };
 

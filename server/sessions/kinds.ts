@@ -7,7 +7,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
+import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
 import { NethelpersScope } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { TalosInfo, TalosMember } from "../../resources/talos_cache/cluster.ts";

@@ -2,7 +2,7 @@
 
 /** Reads the last lines of a machine's kernel log, to show them with a failure. @module */
 
-import { asText, parseTree } from "../../kubernetes/objects.ts";
+import { asText, parseTree } from "../../adapters/kubernetes/objects.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import type { MachineStore } from "../../link/logs/machine_store.ts";
 

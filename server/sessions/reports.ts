@@ -9,14 +9,14 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { createKeyedLock } from "../../base/keyed_lock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { type EventPort, failureOf, type MachineEvent, statusOf } from "../../link/logs/events.ts";
 import type { KernelLogPort } from "../../link/logs/kmsg.ts";
 import { MachineStatusSnapshotSpec_PowerStage as PowerStage } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
-import { redactParameters } from "../../base/redact.ts";
+import { redactParameters } from "../../lib/base/redact.ts";
 import {
   ANNOTATION_LAST_FAILURE,
   ANNOTATION_VOLUME_FAILURE,
@@ -25,7 +25,7 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { knownTokens } from "../join/known_tokens.ts";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { isVolumeLine, nextVolumeFailure } from "./volume_failure.ts";
 
 /** Stores machine events and kernel logs outside the state. */

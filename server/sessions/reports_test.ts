@@ -2,9 +2,9 @@
 
 import { rejects, strictEqual } from "node:assert/strict";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { codeOf } from "../../base/errors.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { Code as ErrorKind } from "../../proto/gen/talos/common_pb.ts";
 import {
   MachineStatusEvent_MachineStage as Stage,
@@ -18,7 +18,7 @@ import {
 } from "../../resources/labels.ts";
 import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { createMachineReports } from "./reports.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const ADDRESS = "fdae::2";

@@ -8,10 +8,10 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
-import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
-import type { Selection } from "../../cosi/state/state.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
+import type { Selection } from "../../lib/cosi/state/state.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";

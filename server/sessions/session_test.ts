@@ -2,15 +2,15 @@
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { virtualClock } from "../../base/testing_clock.ts";
-import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
-import type { Kind } from "../../cosi/resource.ts";
-import { createState, type StateCore } from "../../cosi/state/core.ts";
-import type { Selection } from "../../cosi/state/state.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { putResource, selectionOf } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { virtualClock } from "../../lib/base/testing_clock.ts";
+import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
+import type { Kind } from "../../lib/cosi/resource.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { Selection } from "../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { putResource, selectionOf } from "../../lib/cosi/typed.ts";
 import {
   EventType,
   WatchRequestSchema,
@@ -27,8 +27,8 @@ import {
   TalosRouteStatus,
 } from "../../resources/talos_cache/network.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
-import type { Channel } from "../../rpc/channel.ts";
-import type { CallEvents } from "../../rpc/grpc/client_call.ts";
+import type { Channel } from "../../lib/rpc/channel.ts";
+import type { CallEvents } from "../../lib/rpc/grpc/client_call.ts";
 import { MachineClients } from "../../talos/session.ts";
 import { CACHED_KINDS } from "./kinds.ts";
 import { createTalosCache } from "./talos_cache.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 
 export interface StartsOptions {
   readonly atOnce: number;

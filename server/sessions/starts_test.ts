@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { virtualClock } from "../../base/testing_clock.ts";
+import { virtualClock } from "../../lib/base/testing_clock.ts";
 import { createSessionStartLimiter } from "./starts.ts";
 
 Deno.test("a start waits until another has ended or has taken too long", async () => {

@@ -9,17 +9,17 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../base/clock.ts";
-import { codeOf, formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { backoffMs } from "../../base/retry.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { backoffMs } from "../../lib/base/retry.ts";
 import type { TalosCachePort } from "../../controllers/machines/sessions/session.ts";
 import type {
   SessionHealth,
   SessionHealthPort,
 } from "../../controllers/machines/sessions/session_status.ts";
-import type { Observation } from "../../cosi/observation.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { Observation } from "../../lib/cosi/observation.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { CachedKind } from "../../talos/reflector.ts";
 import type { readTalosVersion } from "../../talos/api.ts";
 import type { TalosSessions } from "../../talos/session.ts";

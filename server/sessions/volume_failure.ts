@@ -7,7 +7,7 @@
  * @module
  */
 
-import { asText, parseTree } from "../../kubernetes/objects.ts";
+import { asText, parseTree } from "../../adapters/kubernetes/objects.ts";
 
 const PREFIX = "[talos] volume status ";
 const SYSTEM_VOLUMES = ["STATE", "EPHEMERAL"];

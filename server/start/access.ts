@@ -3,12 +3,12 @@
 /** Starts the background maintenance of accounts. @module */
 
 import { pruneAccounts, recordUse } from "../../access/accounts/maintenance.ts";
-import { earliestMs } from "../../base/clock.ts";
-import { periodic } from "../../cosi/engine/reconciler.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { earliestMs } from "../../lib/base/clock.ts";
+import { periodic } from "../../lib/cosi/engine/reconciler.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { type Context, startReconcilers } from "./context.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 const RECORD_EVERY_MS = 1_000;
 const PRUNE_EVERY_MS = 600_000;

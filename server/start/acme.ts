@@ -10,14 +10,14 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { checkTlsServer } from "../../rpc/stream/tls.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { checkTlsServer } from "../../lib/rpc/stream/tls.ts";
 import { findIssued, type Issued, type Renewal, startRenewal } from "../api/acme/renewal.ts";
 import { acmeNamesOf, apiDirectoryOf } from "../config/api_url.ts";
 import type { Config } from "../config/parse_config.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, inBackground } from "./context.ts";
-import { unlessDiskRefuses } from "../../base/disk.ts";
+import { unlessDiskRefuses } from "../../lib/base/disk.ts";
 
 /** The paths of the certificate and key files. */
 export function acmeFilesOf(config: Config): { certificate: string; key: string } {

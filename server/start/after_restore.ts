@@ -7,8 +7,8 @@
  */
 
 import { existsSync } from "node:fs";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { readRestoreNotes, restoreMarkerOf } from "../../cosi/store/backup/restore.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/backup/restore.ts";
 import {
   beginRestoreChecks,
   type RestoreCheckOptions,

@@ -2,11 +2,11 @@
 
 /** Provides the API's TLS certificate: configured, from ACME, or from the built-in CA. @module */
 
-import { validityOf } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { parseCaBundle } from "../../rpc/stream/client_certificate.ts";
+import { validityOf } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { ensureOwnCertificate } from "../api/own_certificate.ts";
-import { classifyHost } from "../../lang/config/address.ts";
+import { classifyHost } from "../../lib/lang/config/address.ts";
 import { apiDirectoryOf, apiHostOf, formerApiHostsOf } from "../config/api_url.ts";
 import { acmeFilesOf, ensureAcmeFiles } from "./acme.ts";
 import { type Context, inBackground } from "./context.ts";

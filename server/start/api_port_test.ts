@@ -2,13 +2,13 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { Registry } from "prom-client";
-import { silentLogger } from "../../base/log.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { openApiPort } from "./api_port.ts";
 import { createDecompressor } from "../api/compression/dictionary.ts";
 import { parseConfig } from "../config/parse_config.ts";
-import { createGuardedClock } from "../../base/guarded_clock.ts";
+import { createGuardedClock } from "../../lib/base/guarded_clock.ts";
 import { engineMetrics } from "./metrics.ts";
 import { Announcements } from "../view/announcement_feed.ts";
 

@@ -2,8 +2,8 @@
 
 /** Creates the dependencies of the controllers for backups, restores and CA rotation. @module */
 
-import { createArchives, type FindArchive } from "../../backups/archive.ts";
-import { systemClock } from "../../base/clock.ts";
+import { createArchives, type FindArchive } from "../../adapters/backups/archive.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import type { Adapters } from "../../controllers/catalogue.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
@@ -11,11 +11,11 @@ import { createEtcdDiskApi } from "../../talos/etcd_disk.ts";
 import { createDedicatedSessionOpener } from "../../talos/dedicated_session.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, startReconcilers, untilStored } from "./context.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { FORMAT } from "../../cosi/store/format.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
 import { readStateKeys } from "../config/state_key.ts";
 import { serverBackupMetrics } from "../metrics/server_backup.ts";
 import {

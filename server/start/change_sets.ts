@@ -2,11 +2,11 @@
 
 /** Connects the policy, the history and the change sets, which clients and controllers share. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { installerTemplateOf } from "../../lang/template/installer.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { installerTemplateOf } from "../../lib/lang/template/installer.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
 import type { Authorizer } from "../api/authorizer.ts";
@@ -24,7 +24,7 @@ import type { Context } from "./context.ts";
 import { openGitSources } from "./git_sources.ts";
 import { startHistory } from "./history.ts";
 import type { MachineChannel } from "./machine_channel.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
 
 /** Everything that a write of a user's resource passes through. */
 export type WritePath = ReturnType<typeof openWritePath>;

@@ -3,10 +3,10 @@
 /** Stores the confirmed time, so that a wrong clock is also noticed at the next start. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CONFIRM_MS } from "../../base/guarded_clock.ts";
-import { instantMs } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { CONFIRM_MS } from "../../lib/base/guarded_clock.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { ClockCheckpoint } from "../../resources/system/server.ts";
 import type { Context } from "./context.ts";
 

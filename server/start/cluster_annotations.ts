@@ -2,9 +2,9 @@
 
 /** Lets a controller add annotations to a Cluster, which users own. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { replaceResource } from "../../cosi/typed.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { replaceResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 
 /** Fails with a version conflict if the Cluster has changed since it was read. */

@@ -8,26 +8,26 @@
  */
 
 import type { Registry } from "prom-client";
-import type { GuardedClock } from "../../base/guarded_clock.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Telemetry } from "../../base/telemetry.ts";
-import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
-import type { Reconciler } from "../../cosi/engine/reconciler.ts";
-import { startRuntime } from "../../cosi/engine/runtime.ts";
-import type { State } from "../../cosi/state/state.ts";
-import type { BundleStore } from "../../registry/store.ts";
-import type { RpcServer } from "../../rpc/server.ts";
-import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
-import type { StreamListener } from "../../rpc/stream/stream.ts";
-import type { TlsListener } from "../../rpc/stream/tls_listener.ts";
+import type { GuardedClock } from "../../lib/base/guarded_clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { Telemetry } from "../../lib/base/telemetry.ts";
+import type { EngineMetrics } from "../../lib/cosi/engine/metrics.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import type { BundleStore } from "../../adapters/registry/store.ts";
+import type { RpcServer } from "../../lib/rpc/server.ts";
+import type { CallObserver } from "../../lib/rpc/grpc/call_observer.ts";
+import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
+import type { TlsListener } from "../../lib/rpc/stream/tls_listener.ts";
 import type { offlineFactory } from "../services/bundles/offline_factory.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";
 import type { Config } from "../config/parse_config.ts";
 import type { UiSource } from "../ui/files.ts";
 import type { Announcements } from "../view/announcement_feed.ts";
-import type { Expendable } from "../../base/disk.ts";
-import { CodedError } from "../../base/errors.ts";
-import { isWriteRefused } from "../../cosi/state/write_outage.ts";
+import type { Expendable } from "../../lib/base/disk.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { isWriteRefused } from "../../lib/cosi/state/write_outage.ts";
 
 /** The shared dependencies of one server's components. */
 export interface Context {

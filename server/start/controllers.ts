@@ -4,14 +4,14 @@
 
 import process from "node:process";
 import { createBalancers } from "../../balancer/balancer.ts";
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import { createNodePort } from "../../controllers/clusters/allocation/node_port.ts";
 import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import type { StartupOptions } from "../../cosi/engine/startup.ts";
-import { createTracer } from "../../cosi/engine/tracing.ts";
-import { selectionOf } from "../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import type { StartupOptions } from "../../lib/cosi/engine/startup.ts";
+import { createTracer } from "../../lib/cosi/engine/tracing.ts";
+import { selectionOf } from "../../lib/cosi/typed.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
@@ -53,7 +53,7 @@ import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /**
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the

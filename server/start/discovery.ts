@@ -3,14 +3,14 @@
 /** Starts the embedded discovery service. @module */
 
 import type { Registry } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { usesEmbeddedDiscovery } from "../../resources/cluster/embedded_discovery.ts";
-import { createRpcServer } from "../../rpc/server.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
 import { EMBEDDED_DISCOVERY_URL } from "../../talos/config/embedded_discovery.ts";
 import { createDiscoveryServices, type DiscoveryServices } from "../../talos/discovery.ts";
 import { DISCOVERY_PORT } from "../config/tunnel_ports.ts";

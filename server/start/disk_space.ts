@@ -9,10 +9,10 @@
 
 import { dirname, resolve } from "node:path";
 import type { AuditLog } from "../../access/audit/log.ts";
-import { type DiskSpace, diskSpaceOf } from "../../base/disk.ts";
-import { formatError } from "../../base/errors.ts";
-import { periodic } from "../../cosi/engine/reconciler.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { type DiskSpace, diskSpaceOf } from "../../lib/base/disk.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { periodic } from "../../lib/cosi/engine/reconciler.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { type Context, startReconcilers } from "./context.ts";
 import { stateFileOf } from "./store.ts";
 import type { WatchedStore } from "./store_health.ts";

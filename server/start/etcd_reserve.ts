@@ -7,9 +7,9 @@
  * @module
  */
 
-import { diskSpaceOf } from "../../base/disk.ts";
-import { CodedError } from "../../base/errors.ts";
-import { extendStore, type Store } from "../../cosi/state/store.ts";
+import { diskSpaceOf } from "../../lib/base/disk.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { extendStore, type Store } from "../../lib/cosi/state/store.ts";
 
 /** etcd grows its database in steps of 16 MiB. */
 const RESERVE_MIB = 32;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects, strictEqual } from "node:assert/strict";
-import type { DiskSpace } from "../../base/disk.ts";
-import { extendStore } from "../../cosi/state/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import type { DiskSpace } from "../../lib/base/disk.ts";
+import { extendStore } from "../../lib/cosi/state/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { withDiskReserve } from "./etcd_reserve.ts";
 
 Deno.test("no write reaches the server's own etcd while its disk is almost full", async () => {

@@ -2,8 +2,8 @@
 
 /** Shares one machine table between the web interface, metrics and notifications. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { type Fleet, shareFleet } from "../view/fleet/table.ts";
 import type { Context } from "./context.ts";
 

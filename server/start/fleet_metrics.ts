@@ -10,10 +10,10 @@
 
 import { join } from "node:path";
 import type { Registry } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
-import { VERSION } from "../../base/version.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import type { Expiry } from "../../controllers/fleet/alerts/server.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import { clusterMetrics } from "../metrics/clusters.ts";

@@ -9,12 +9,12 @@
  */
 
 import type { AuditLog } from "../../access/audit/log.ts";
-import { systemClock } from "../../base/clock.ts";
-import type { Secret } from "../../base/redact.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Secret } from "../../lib/base/redact.ts";
 import { planLinkPeer } from "../../controllers/machines/link/link_peer.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
-import { readHostPort } from "../../lang/host_port.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { readHostPort } from "../../lib/lang/host_port.ts";
 import type { PeerTable } from "../../link/peers.ts";
 import type { PacketTunnel } from "../../link/tunnel/tunnel.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";

@@ -2,12 +2,12 @@
 
 /** Connects the controller of git sources to git, and registers its metric. @module */
 
-import { retryOnConflict } from "../../base/retry.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
 import type { GitSourcePorts } from "../../controllers/fleet/git_sources/git_source_status.ts";
-import type { Ref } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { peekResource } from "../../cosi/typed.ts";
-import { parseHostKeys } from "../../git/remote.ts";
+import type { Ref } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
+import { parseHostKeys } from "../../adapters/git/remote.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus, isAccepted } from "../../resources/git_sources/git_source_status.ts";
@@ -58,7 +58,10 @@ export function openGitSources(
     release: (name) => releaseResources(state, name),
     fetchCommit: async (remote, options) => {
       const hostKeys = parseHostKeys(remote.hostKeys.join("\n"));
-      return (await import("../../git/fetch.ts")).fetchCommit({ ...remote, hostKeys }, options);
+      return (await import("../../adapters/git/fetch.ts")).fetchCommit(
+        { ...remote, hostKeys },
+        options,
+      );
     },
   };
 }

@@ -2,10 +2,10 @@
 
 /** Starts the change history, which has the same retention as the audit log. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
+import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { createPolicy, type PolicyOptions } from "../api/policy.ts";
 import { ChangeHistory } from "../changes/history/change_history.ts";
 import { withRecording } from "../changes/history/recording.ts";
@@ -15,7 +15,7 @@ import { withBackupChecks } from "../services/backups/write_checks.ts";
 import { archivesOf } from "./backups.ts";
 import type { Context } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 const SAVE_EVERY_MS = 2_000;
 

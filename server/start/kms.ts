@@ -3,12 +3,12 @@
 /** Starts the KMS, and refuses a configuration that would lock the disks of clusters. @module */
 
 import type { AuditLog } from "../../access/audit/log.ts";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { KMS_ENDPOINT, KMS_PORT } from "../../base/tunnel.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { putResource } from "../../cosi/typed.ts";
-import { decodeText } from "../../lang/text_encoding.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { KMS_ENDPOINT, KMS_PORT } from "../../lib/base/tunnel.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
+import { decodeText } from "../../lib/lang/text_encoding.ts";
 import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
 import { type ClusterKey, parseRecoveryKeys } from "../../resources/encryption/sealed_key.ts";
 import { clustersNeedingKms } from "../machine_services/kms/dependents.ts";

@@ -8,23 +8,26 @@
  */
 
 import type { UpstreamCheck } from "../../balancer/upstreams.ts";
-import { systemClock } from "../../base/clock.ts";
-import { Secret } from "../../base/redact.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { createKubernetesApi, type KubernetesApi } from "../../kubernetes/api.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { createKubernetesApi, type KubernetesApi } from "../../adapters/kubernetes/api.ts";
 import {
   createKubernetesCaller,
   type KubernetesCaller,
   type KubernetesDialer,
-} from "../../kubernetes/caller.ts";
-import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
-import { createManifestApi, type ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
-import { NodeWatches } from "../../kubernetes/node_watches.ts";
-import type { IssueClientCertificate } from "../../kubernetes/target.ts";
+} from "../../adapters/kubernetes/caller.ts";
+import { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
+import {
+  createManifestApi,
+  type ManifestApi,
+} from "../../adapters/kubernetes/manifests/manifest_api.ts";
+import { NodeWatches } from "../../adapters/kubernetes/node_watches.ts";
+import type { IssueClientCertificate } from "../../adapters/kubernetes/target.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/control.ts";
 import type { Context } from "./context.ts";
 import { type SteadyControlPlanes, steadyControlPlanes } from "./steady_control_planes.ts";

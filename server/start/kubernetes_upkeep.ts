@@ -7,10 +7,10 @@
  * @module
  */
 
-import { systemClock as clock } from "../../base/clock.ts";
+import { systemClock as clock } from "../../lib/base/clock.ts";
 import type { KubernetesAdapters } from "../../controllers/kubernetes/adapters.ts";
-import { createReader } from "../../cosi/engine/state_reader.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { createReader } from "../../lib/cosi/engine/state_reader.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { TUNNEL_PREFIX } from "../../link/addresses.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { DiscoveryServices } from "../../talos/discovery.ts";

@@ -8,11 +8,11 @@
  */
 
 import { dirname } from "node:path";
-import { systemClock } from "../../base/clock.ts";
-import type { PortRange } from "../../base/port_range.ts";
-import type { Secret } from "../../base/redact.ts";
-import { periodic } from "../../cosi/engine/reconciler.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { PortRange } from "../../lib/base/port_range.ts";
+import type { Secret } from "../../lib/base/redact.ts";
+import { periodic } from "../../lib/cosi/engine/reconciler.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { eventSinkService } from "../../link/logs/events.ts";
 import { serveKernelLog } from "../../link/logs/kmsg.ts";
@@ -24,7 +24,7 @@ import {
 import { noTunnel } from "../../link/tunnel/no_tunnel.ts";
 import { TRUSTD_PORT } from "../../link/provision/trustd.ts";
 import { type PacketTunnel, startTunnel, type Tunnel } from "../../link/tunnel/tunnel.ts";
-import { createRpcServer } from "../../rpc/server.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
 import { createTalosApi, readTalosVersion, type TalosApi } from "../../talos/api.ts";
 import { type PartialEdits, withPartialEdits } from "../../talos/partial_edits.ts";
 import { withoutSecretsInErrors } from "../../talos/secret_errors.ts";
@@ -44,7 +44,7 @@ import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { optionalTunnelPorts } from "./tunnel_services.ts";
 import type { DiscoveryServices } from "../../talos/discovery.ts";
 import { startDiscovery } from "./discovery.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /** How the server reaches machines. */
 export interface MachineChannel {

@@ -6,15 +6,15 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { Secret } from "../../base/redact.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { revocationReconciler } from "../join/revocations.ts";
 import { tokenStatusReconciler } from "../join/token_statuses.ts";
 import { adoptMachines } from "../join/token_uses.ts";
 import { seedConnection } from "../seed/seed.ts";
 import { type Context, startReconcilers } from "./context.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /**
  * Starts the tasks. Call it before the controllers start, because they configure each machine with

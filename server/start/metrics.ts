@@ -4,10 +4,10 @@
 
 import { Counter, Histogram, Registry } from "prom-client";
 import type { NodeTokenPort } from "../../controllers/machines/link/node_token.ts";
-import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
-import type { WaitRegistry } from "../../cosi/engine/waits.ts";
+import type { EngineMetrics } from "../../lib/cosi/engine/metrics.ts";
+import type { WaitRegistry } from "../../lib/cosi/engine/waits.ts";
 import type { RemovalCause } from "../../link/logs/machine_store.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { REASON_AREAS } from "../../resources/reasons/catalogue.ts";
 import type { AdmissionMetrics } from "../join/join.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";

@@ -9,7 +9,7 @@
 
 import { statSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 /**
  * Checks that the state exists if the machine store shows that machines have connected before.

@@ -2,8 +2,8 @@
 
 import { rejects, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { openMachineStore } from "../../link/logs/machine_store.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { openStore } from "./store.ts";

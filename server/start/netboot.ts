@@ -3,15 +3,15 @@
 /** Opens the port from which machines boot. @module */
 
 import { Buffer } from "node:buffer";
-import { fetchStream } from "../../base/http_client.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { formatMachineApiUrl } from "../../lang/config/address.ts";
-import { bootFileName } from "../../lang/distribution.ts";
-import { parsePeerIp, subnetContains } from "../../lang/ip.ts";
-import { writeYaml } from "../../lang/yaml/write.ts";
-import { serveFiles } from "../../registry/http.ts";
-import type { StreamListener } from "../../rpc/stream/stream.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { fetchStream } from "../../lib/base/http_client.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
+import { bootFileName } from "../../lib/lang/distribution.ts";
+import { parsePeerIp, subnetContains } from "../../lib/lang/ip.ts";
+import { writeYaml } from "../../lib/lang/yaml/write.ts";
+import { serveFiles } from "../../adapters/registry/http.ts";
+import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import {
   proxyArguments,

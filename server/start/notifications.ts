@@ -3,12 +3,12 @@
 /** Creates the dependencies and the metrics of notifications. @module */
 
 import { Counter } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { createScan, type Scan } from "../../controllers/fleet/alerts/scan.ts";
 import { Outbox } from "../../controllers/fleet/notifications/outbox.ts";
 import type { NotificationPorts } from "../../controllers/fleet/notifications/target_status.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources } from "../../cosi/typed.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notification_pb.ts";
 import { NotificationTargetStatus } from "../../resources/notifications/notifications.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
@@ -18,7 +18,7 @@ import { readOpenProblems } from "../view/explain/open_problems.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
 import { expiriesOf } from "./fleet_metrics.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /** Creates a scan of the server's state for events. */
 export function scanOf(context: Context, state: StateCore): Scan {

@@ -3,7 +3,7 @@
 /** Starts the built-in time server. @module */
 
 import { Counter } from "prom-client";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { createSynchronizationCheck, serveSntp } from "../../link/sntp/server.ts";
 import { bindUdp, type UdpBind } from "../../link/udp/udp.ts";
 import { bindServerUdp } from "../../link/udp/udp_library.ts";

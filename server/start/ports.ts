@@ -3,19 +3,19 @@
 /** Serves the external ports: the join port for machines and the API port for clients. @module */
 
 import type { AuditLog } from "../../access/audit/log.ts";
-import { systemClock } from "../../base/clock.ts";
-import type { Runtime } from "../../cosi/engine/runtime.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { listResources } from "../../cosi/typed.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Runtime } from "../../lib/cosi/engine/runtime.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { provisionService } from "../../link/provision/provision.ts";
 import { wireguardOverGrpcService } from "../../link/grpc/wireguard_over_grpc.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { LABEL_VIRTUAL_ENDPOINT } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import type { HttpRoutes } from "../../rpc/http1/routes.ts";
-import { createRpcServer, type RpcServer } from "../../rpc/server.ts";
+import type { HttpRoutes } from "../../lib/rpc/http1/routes.ts";
+import { createRpcServer, type RpcServer } from "../../lib/rpc/server.ts";
 import { servedJoinUrls } from "../services/address/machine_uses.ts";
 import { createAddressService } from "../services/address/service.ts";
 import { createBundleService } from "../services/bundles/service.ts";
@@ -63,7 +63,7 @@ import { createStagedUpgradeService } from "../services/staged_upgrades/service.
 import { createWorkloadService } from "../services/workloads/service.ts";
 import { scanOf } from "./notifications.ts";
 import { createMoveService } from "../services/move/service.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(

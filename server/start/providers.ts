@@ -3,9 +3,9 @@
 /** Starts the background tasks for infrastructure providers that are not controllers. @module */
 
 import { destroyAccount, findAccount } from "../../access/accounts/users.ts";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import type { ProviderPort } from "../../controllers/clusters/provider/combined_status.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
 import { providedLinkReconcilers } from "../join/provider_links.ts";

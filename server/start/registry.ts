@@ -4,15 +4,15 @@
 
 import { join } from "node:path";
 import { Counter, type Registry } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
-import { openPullThroughCache } from "../../registry/cache.ts";
-import { serveFiles } from "../../registry/http.ts";
-import { registryUrl } from "../../registry/reference.ts";
-import { registryHandler } from "../../registry/service.ts";
-import { type BundleStore, openBundleStore } from "../../registry/store.ts";
+import { openPullThroughCache } from "../../adapters/registry/cache.ts";
+import { serveFiles } from "../../adapters/registry/http.ts";
+import { registryUrl } from "../../adapters/registry/reference.ts";
+import { registryHandler } from "../../adapters/registry/service.ts";
+import { type BundleStore, openBundleStore } from "../../adapters/registry/store.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { offersOf } from "../services/bundles/offers.ts";
 import { offlineFactory } from "../services/bundles/offline_factory.ts";
@@ -23,7 +23,7 @@ import { seedTalosVersions } from "../seed/versions.ts";
 import { listenConfigured } from "./api_port.ts";
 import { type Context, inBackground } from "./context.ts";
 import { listenInTunnel } from "./tunnel_services.ts";
-import { deferring } from "../../cosi/state/write_outage.ts";
+import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 /** How often the directory is checked for imported and removed bundles. */
 const CHECK_MS = 1000;

@@ -7,14 +7,14 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import { VERSION } from "../../base/version.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { extendStore, type Store } from "../../cosi/state/store.ts";
-import type { StateFiles } from "../../cosi/store/backup/back_up.ts";
-import type { StateKeys } from "../../cosi/store/codec.ts";
-import { FORMAT } from "../../cosi/store/format.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { VERSION } from "../../lib/base/version.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { extendStore, type Store } from "../../lib/cosi/state/store.ts";
+import type { StateFiles } from "../../lib/cosi/store/backup/back_up.ts";
+import type { StateKeys } from "../../lib/cosi/store/codec.ts";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
 import { changesSince } from "../config/state_formats.ts";
 
 interface UpgradeOptions {
@@ -74,7 +74,7 @@ export async function openForUpgrade(
   // locks.
   await store.close();
   const directory = `${file.path}.${name}`;
-  const { backUp } = await import("../../cosi/store/backup/back_up.ts");
+  const { backUp } = await import("../../lib/cosi/store/backup/back_up.ts");
   const files = { ...file, machineStore: undefined };
   await backUp({ files, keys, directory, version: VERSION }).catch((cause) => {
     if (codeOf(cause) !== "alreadyExists") refuseUpgrade(cause);

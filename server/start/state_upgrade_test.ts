@@ -2,13 +2,13 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { silentLogger } from "../../base/log.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { checkState } from "../../cosi/store/backup/check_state.ts";
-import { FORMAT } from "../../cosi/store/format.ts";
-import { openKvStore } from "../../cosi/store/kv/store.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { createResource } from "../../cosi/typed.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { checkState } from "../../lib/cosi/store/backup/check_state.ts";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
+import { openKvStore } from "../../lib/cosi/store/kv/store.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { createResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { changesSince } from "../config/state_formats.ts";
 import { openForUpgrade } from "./state_upgrade.ts";

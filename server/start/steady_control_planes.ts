@@ -2,9 +2,9 @@
 
 /** Decides from the open watches whether the probes of a cluster's control planes may rest. @module */
 
-import type { Clock } from "../../base/clock.ts";
-import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
-import type { ObservedPod } from "../../kubernetes/observed.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
+import type { ObservedPod } from "../../adapters/kubernetes/observed.ts";
 
 /** The proxy reports each token in use every second. */
 const PROXY_UNUSED_AFTER_MS = 60_000;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import type { ObservedPod } from "../../kubernetes/observed.ts";
+import type { ObservedPod } from "../../adapters/kubernetes/observed.ts";
 import { steadyControlPlanes } from "./steady_control_planes.ts";
 
 const POD: ObservedPod = { node: "a", app: "kube-apiserver", version: "1.34.1", isReady: true };

@@ -3,18 +3,18 @@
 /** Opens the configured state store: SQLite, etcd, Deno KV or memory. @module */
 
 import { dirname, join } from "node:path";
-import { openArchive } from "../../backups/archive.ts";
-import { openFolderStore } from "../../backups/folder_store.ts";
-import { systemClock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import type { StateKeys } from "../../cosi/store/codec.ts";
-import { type EtcdStoreOptions, openEtcdStore } from "../../cosi/store/etcd/store.ts";
-import { CHILD_LEASE_SECONDS, superviseEtcd } from "../../cosi/store/etcd/supervisor.ts";
-import { openKvStore } from "../../cosi/store/kv/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { createState } from "../../cosi/state/core.ts";
-import { closeAfter, type Store } from "../../cosi/state/store.ts";
+import { openArchive } from "../../adapters/backups/archive.ts";
+import { openFolderStore } from "../../adapters/backups/folder_store.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { StateKeys } from "../../lib/cosi/store/codec.ts";
+import { type EtcdStoreOptions, openEtcdStore } from "../../lib/cosi/store/etcd/store.ts";
+import { CHILD_LEASE_SECONDS, superviseEtcd } from "../../lib/cosi/store/etcd/supervisor.ts";
+import { openKvStore } from "../../lib/cosi/store/kv/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { createState } from "../../lib/cosi/state/core.ts";
+import { closeAfter, type Store } from "../../lib/cosi/state/store.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import { refuseBoltFile } from "../config/bolt_file.ts";
 import type { Config } from "../config/parse_config.ts";

@@ -8,11 +8,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { Counter } from "prom-client";
-import { codeOf, formatError } from "../../base/errors.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
 import type { BackendHealth, BackendPort } from "../../controllers/fleet/system/backend_status.ts";
-import type { Observation } from "../../cosi/observation.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { extendStore, type Store } from "../../cosi/state/store.ts";
+import type { Observation } from "../../lib/cosi/observation.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { extendStore, type Store } from "../../lib/cosi/state/store.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
 

@@ -2,17 +2,17 @@
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { Registry } from "prom-client";
-import { earliestMs } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { createWrongClock } from "../../base/testing_wrong_clock.ts";
-import { draft, KIND } from "../../cosi/state/conformance.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openKvStore } from "../../cosi/store/kv/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { earliestMs } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createWrongClock } from "../../lib/base/testing_wrong_clock.ts";
+import { draft, KIND } from "../../lib/cosi/state/conformance.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openKvStore } from "../../lib/cosi/store/kv/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { keepClockCheckpoint } from "./clock_checkpoint.ts";
 import { reportWritability, watchStore } from "./store_health.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ClockCheckpoint } from "../../resources/system/server.ts";
 
 Deno.test("watchStore() reports the current health first and then every change", async () => {

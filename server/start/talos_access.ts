@@ -2,10 +2,10 @@
 
 /** Sets up the Talos API proxy and the machine operations that users call. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
-import type { RpcServerOptions } from "../../rpc/server.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { Service } from "../../lib/rpc/grpc/service.ts";
+import type { RpcServerOptions } from "../../lib/rpc/server.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
 import type { ManagementHandlers } from "../api/management.ts";
 import { clientConfigHandlers } from "../services/management/client_configs.ts";

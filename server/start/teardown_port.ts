@@ -2,10 +2,10 @@
 
 /** Lets controllers delete user-created resources when the parent resource is deleted. @module */
 
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import type { TeardownPort } from "../../controllers/shared/teardown_port.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { Link } from "../../resources/link/link.ts";
 import { rememberIfDetached } from "../machine_services/netboot/detached.ts";
 

@@ -2,11 +2,11 @@
 
 /** Opens the ports of optional services at the server's tunnel address. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { KMS_PORT } from "../../base/tunnel.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { KMS_PORT } from "../../lib/base/tunnel.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
-import { createRpcServer, type RpcServerOptions } from "../../rpc/server.ts";
-import type { StreamListener } from "../../rpc/stream/stream.ts";
+import { createRpcServer, type RpcServerOptions } from "../../lib/rpc/server.ts";
+import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
 import { DISCOVERY_PORT, REGISTRY_PORT } from "../config/tunnel_ports.ts";
 import { type Context, inBackground } from "./context.ts";
 

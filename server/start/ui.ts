@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { findSession } from "../../access/sign_in/sessions.ts";
-import { systemClock } from "../../base/clock.ts";
-import type { StateView } from "../../cosi/typed.ts";
-import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
+import type { HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 import { textReply } from "../api/http.ts";
 import { createUiRoutes } from "../ui/routes.ts";
 import type { ApiPort } from "./api_port.ts";

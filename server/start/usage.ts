@@ -2,9 +2,9 @@
 
 /** Starts sampling the usage of clusters and machines. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
 import type { UsageRecords } from "../../link/logs/machine_store.ts";
 import type { OpenSessions } from "../../talos/session.ts";
 import { createUsageArchive } from "../sessions/usage/archive.ts";

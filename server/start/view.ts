@@ -2,9 +2,9 @@
 
 /** Creates the gRPC view and preview services for the web interface. @module */
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
+import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { readableChanges } from "../changes/history/readable.ts";
 import { createPreviewService, type Previewer } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";

@@ -2,10 +2,10 @@
 
 /** Starts the workload proxy, through which browsers reach exposed services. @module */
 
-import { systemClock as clock } from "../../base/clock.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { KubernetesDialer } from "../../kubernetes/caller.ts";
-import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { systemClock as clock } from "../../lib/base/clock.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { KubernetesDialer } from "../../adapters/kubernetes/caller.ts";
+import type { HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { type Context, inBackground } from "./context.ts";
 

@@ -13,8 +13,8 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { childEnvironment } from "../../base/child_environment.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
+import { childEnvironment } from "../../lib/base/child_environment.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { filesIn, findOwnFiles, sourceOf, type UiFiles, type UiSource } from "./files.ts";
 import { UI_SOURCES } from "./sources.ts";
 

@@ -8,8 +8,8 @@
 
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { findBundles } from "../../base/bundles.ts";
-import { CodedError, ifExists } from "../../base/errors.ts";
+import { findBundles } from "../../lib/base/bundles.ts";
+import { CodedError, ifExists } from "../../lib/base/errors.ts";
 
 /** File contents by file name, gzip-compressed and then base64-encoded. */
 export type UiFiles = Readonly<Record<string, string>>;

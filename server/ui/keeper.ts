@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import type { Logger } from "../../base/log.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
-import { answer, routeOf } from "../../rpc/http1/routes.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
+import { answer, routeOf } from "../../lib/rpc/http1/routes.ts";
 import { KEEPER_PAGE, type UiSource } from "./files.ts";
 import { createUiRoutes } from "./routes.ts";
 

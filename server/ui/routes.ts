@@ -11,8 +11,8 @@ import { createHash } from "node:crypto";
 import { extname } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { browserReply, redirect } from "../../access/sign_in/browser.ts";
-import type { Logger } from "../../base/log.ts";
-import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../lib/rpc/http1/routes.ts";
 import { HELP_PATH, helpFile, START_PAGE, type UiSource } from "./files.ts";
 
 /** Dependencies of the web interface routes. */

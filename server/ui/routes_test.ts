@@ -3,10 +3,10 @@
 import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { gunzipSync } from "node:zlib";
-import { silentLogger } from "../../base/log.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
-import { findField } from "../../rpc/http1/head.ts";
-import { answer, routeOf } from "../../rpc/http1/routes.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
+import { findField } from "../../lib/rpc/http1/head.ts";
+import { answer, routeOf } from "../../lib/rpc/http1/routes.ts";
 import { startBuild } from "./builder.ts";
 import { filesIn, type UiSource } from "./files.ts";
 import { createUiRoutes } from "./routes.ts";

@@ -9,18 +9,17 @@
 
 /** The folders and files that `ui/` may import. */
 export const UI_IMPORTS: readonly string[] = [
-  "base/",
-  "lang/",
-  "cosi/resource.ts",
-  "cosi/typed.ts",
-  "cosi/lookup.ts",
-  "cosi/state/",
-  "rpc/grpc/status.ts",
+  "lib/base/",
+  "lib/lang/",
+  "lib/cosi/resource.ts",
+  "lib/cosi/typed.ts",
+  "lib/cosi/lookup.ts",
+  "lib/cosi/state/",
+  "lib/rpc/grpc/status.ts",
   "access/signature/new_key.ts",
   "access/permissions/policy.ts",
   "access/permissions/glob.ts",
   "resources/",
-  "templates/",
   "proto/gen/",
   "talos/config/",
 ];

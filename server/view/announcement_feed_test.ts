@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { virtualClock } from "../../base/testing_clock.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import { virtualClock } from "../../lib/base/testing_clock.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import { Announcements } from "./announcement_feed.ts";
 
 Deno.test("a burst of announcements is one update, and another topic is none", async () => {

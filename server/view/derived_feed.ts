@@ -2,13 +2,13 @@
 
 /** Streams an answer that is computed again whenever a resource that it has read changes. @module */
 
-import { isSameBytes } from "../../base/bytes.ts";
-import type { Kind, Metadata } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import type { Kind, Metadata } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { encodeMessage } from "../../rpc/grpc/service.ts";
+import { encodeMessage } from "../../lib/rpc/grpc/service.ts";
 import {
   type Content,
   type Feed,

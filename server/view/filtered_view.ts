@@ -2,12 +2,12 @@
 
 /** A view of the state that is filtered to the resources that one caller may read. @module */
 
-import { checkNames, withNameLimits } from "../../cosi/remote/request_limits.ts";
-import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import { checkNames, withNameLimits } from "../../lib/cosi/remote/request_limits.ts";
+import type { Kind, Metadata, Ref } from "../../lib/cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 
 /** Caches the caller's permissions, so create a new view for each response. */

@@ -2,8 +2,8 @@
 
 /** Streams a machine's kernel log to the web UI, with tokens redacted. @module */
 
-import type { StateCore } from "../../cosi/state/core.ts";
-import { longLoops } from "../../cosi/state/slices.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { longLoops } from "../../lib/cosi/state/slices.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
 import type { MachineStore } from "../../link/logs/machine_store.ts";
 import type { LogQuery } from "../../proto/gen/batuta/view_pb.ts";

@@ -6,13 +6,13 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { parseSelector } from "../../cosi/state/label_selector.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { inSlices, longLoops } from "../../cosi/state/slices.ts";
-import { draftOf } from "../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { inSlices, longLoops } from "../../lib/cosi/state/slices.ts";
+import { draftOf } from "../../lib/cosi/typed.ts";
 import type { ResourceQuery } from "../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

@@ -8,11 +8,11 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
-import { compareNames } from "../../base/words.ts";
-import { type Metadata, refOf } from "../../cosi/resource.ts";
-import { longLoops } from "../../cosi/state/slices.ts";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { compareNames } from "../../lib/base/words.ts";
+import { type Metadata, refOf } from "../../lib/cosi/resource.ts";
+import { longLoops } from "../../lib/cosi/state/slices.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import type { SearchReplySchema, SearchRequest } from "../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";

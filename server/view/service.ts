@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { parseMachineId } from "../../base/ids.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import {
   type SubscribeRequest,
@@ -19,7 +19,7 @@ import {
 } from "../../proto/gen/batuta/view_pb.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ChangePage } from "../../resources/system/server.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import {
   type CallContext,
   decodeRequest,
@@ -27,7 +27,7 @@ import {
   type MessageSink,
   rawService,
   type Service,
-} from "../../rpc/grpc/service.ts";
+} from "../../lib/rpc/grpc/service.ts";
 import type { Announcements } from "./announcement_feed.ts";
 import { derivedFeed } from "./derived_feed.ts";
 import type { DoctorSource } from "./doctor/finding.ts";

@@ -7,12 +7,12 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Clock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
-import { type CallContext, encodeMessage, type MessageSink } from "../../rpc/grpc/service.ts";
-import { statusOfErrorCode } from "../../rpc/grpc/status.ts";
+import { type CallContext, encodeMessage, type MessageSink } from "../../lib/rpc/grpc/service.ts";
+import { statusOfErrorCode } from "../../lib/rpc/grpc/status.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import type { Content, Feed, Subscription } from "./subscription.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { virtualClock } from "../../base/testing_clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { virtualClock } from "../../lib/base/testing_clock.ts";
 import { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
-import { type CallContext, decodeMessage } from "../../rpc/grpc/service.ts";
+import { type CallContext, decodeMessage } from "../../lib/rpc/grpc/service.ts";
 import { createAuthorizer } from "../api/authorizer.ts";
 import { UpdateThrottle } from "./subscription.ts";
 import { Session } from "./session.ts";

@@ -10,11 +10,11 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../base/clock.ts";
-import type { StateEvent } from "../../cosi/state/state.ts";
-import type { Watcher } from "../../cosi/state/watcher.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { StateEvent } from "../../lib/cosi/state/state.ts";
+import type { Watcher } from "../../lib/cosi/state/watcher.ts";
 import type { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 /** The payload of an Update message. */
 export type Content = NonNullable<MessageInitShape<typeof UpdateSchema>["content"]>;

@@ -2,13 +2,13 @@
 
 /** Streams the usage of a cluster or a machine to the web UI, and has it sampled meanwhile. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import { ReportSchema } from "../../proto/gen/batuta/usage_pb.ts";
 import type { UsageQuery } from "../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { encodeMessage } from "../../rpc/grpc/service.ts";
+import { encodeMessage } from "../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { LIVE_MS, SECOND_SAMPLE_MS, type UsageSampler } from "../sessions/usage/sampler.ts";
 import { readRef } from "./filtered_view.ts";

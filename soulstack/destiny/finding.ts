@@ -7,8 +7,8 @@
  * @module
  */
 
-import { visible } from "../../base/control_characters.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { visible } from "../../lib/base/control_characters.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 
 /** A position in a source file. Line and column start at 1. */
 export interface SourcePosition {

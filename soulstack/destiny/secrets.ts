@@ -11,8 +11,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { REDACTED } from "../../base/redact.ts";
-import { isList, isMap, type Value } from "../../lang/template/values.ts";
+import { REDACTED } from "../../lib/base/redact.ts";
+import { isList, isMap, type Value } from "../../lib/lang/template/values.ts";
 import { sourceError, type SourcePosition } from "./finding.ts";
 import { fieldOf, showValue, textsOf } from "./value.ts";
 

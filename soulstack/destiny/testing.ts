@@ -9,7 +9,7 @@
 
 import { deepStrictEqual, ok } from "node:assert";
 import { create, type JsonObject } from "@bufbuild/protobuf";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import {
   type RenderedTask,
   type TaskEvent,

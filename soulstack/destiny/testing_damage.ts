@@ -7,7 +7,7 @@
  */
 
 import { ok } from "node:assert";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { TaskStatus } from "../../proto/gen/soul/keeper_pb.ts";
 import { lint } from "./lint/lint.ts";
 import { Secrets } from "./secrets.ts";

@@ -15,7 +15,7 @@ import {
   sortedKeys,
   type Value,
   type ValueMap,
-} from "../../lang/template/values.ts";
+} from "../../lib/lang/template/values.ts";
 
 /** A JSON value, for storage and transmission. */
 export type Json = null | boolean | string | number | Json[] | { [key: string]: Json };

@@ -2,7 +2,7 @@
 
 /** Expands a host entry of an inventory, such as `web[01:20].example.org:2222`. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { checkFormat, HOST_FORMAT } from "../ssh/destination.ts";
 
 /** The most hosts, and the most groups, in an inventory. */

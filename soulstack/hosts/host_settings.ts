@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Value, ValueMap } from "../../lang/template/values.ts";
+import type { Value, ValueMap } from "../../lib/lang/template/values.ts";
 import { COVEN } from "../destiny/source/shapes.ts";
 import { fieldOf, textsOf } from "../destiny/value.ts";
 import {

@@ -2,7 +2,7 @@
 
 /** Parses an Ansible inventory in INI format. @module */
 
-import type { Value } from "../../lang/template/values.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
 import { atLine, invalid, type Inventory } from "./inventory.ts";
 import { parsePythonLiteral } from "./python_literal.ts";
 

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Value, ValueMap } from "../../lang/template/values.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Value, ValueMap } from "../../lib/lang/template/values.ts";
 import { expandHosts, MAX_HOSTS } from "./host_range.ts";
 
 const MAX_DEPTH = 100;

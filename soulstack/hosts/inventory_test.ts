@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert";
-import { CodedError } from "../../base/errors.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { sshArguments } from "../ssh/destination.ts";
 import { covensOf, settingsOf, traitsOf } from "./host_settings.ts";
 import { readIniInventory } from "./ini.ts";

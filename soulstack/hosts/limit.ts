@@ -2,7 +2,7 @@
 
 /** Selects hosts by patterns, with the syntax of Ansible's `--limit`. @module */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { findPattern } from "../destiny/expression/pattern.ts";
 import { suggest } from "../destiny/finding.ts";
 import { HOST_FORMAT } from "../ssh/destination.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Value } from "../../lang/template/values.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
 
 const MAX_DEPTH = 50;
 const TOKEN = /\s*(?:#.*|("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[-+.\w]+|\S))/gy;

@@ -7,17 +7,17 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Value, ValueMap } from "../../lang/template/values.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Value, ValueMap } from "../../lib/lang/template/values.ts";
 import {
   type MapEntry,
   type ScalarNode,
   StepBudget,
   type YamlNode,
   type YamlText,
-} from "../../lang/yaml/node.ts";
-import { parseYaml } from "../../lang/yaml/parse.ts";
-import { resolveScalar } from "../../lang/yaml/resolve.ts";
+} from "../../lib/lang/yaml/node.ts";
+import { parseYaml } from "../../lib/lang/yaml/parse.ts";
+import { resolveScalar } from "../../lib/lang/yaml/resolve.ts";
 import { atLine, ENCRYPTED, invalid, type Inventory } from "./inventory.ts";
 
 const MAX_DEPTH = 200;

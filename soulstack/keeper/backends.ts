@@ -9,8 +9,8 @@
 
 import type { Redis } from "ioredis";
 import { Registry } from "prom-client";
-import { CodedError, formatError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { closeRedis, openRedis } from "./cluster/redis.ts";
 import { createSignals, type Signals } from "./cluster/signals.ts";
 import type { KeeperConfig } from "./config/config.ts";

@@ -8,9 +8,9 @@
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { detailOf, formatError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { parseCaBundle } from "../../rpc/stream/client_certificate.ts";
+import { detailOf, formatError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { parseCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { verifyPlugin } from "../soul/host/plugin.ts";
 import { requireOperator } from "./access/first_operator.ts";
 import { openTokens } from "./access/tokens.ts";

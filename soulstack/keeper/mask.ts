@@ -7,8 +7,8 @@
  * @module
  */
 
-import { REDACTED } from "../../base/redact.ts";
-import { redactTree } from "../../base/redact_tree.ts";
+import { REDACTED } from "../../lib/base/redact.ts";
+import { redactTree } from "../../lib/base/redact_tree.ts";
 
 /** Masks values under secret-like keys, Vault references, private keys and passwords in URLs. */
 export function mask(tree: unknown): unknown {

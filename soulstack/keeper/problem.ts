@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
 
 /** The HTTP status of each error type. */
 export const PROBLEMS = {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { codeOf, formatError } from "../../base/errors.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
 import type { Json } from "../destiny/value.ts";
 import type { Backends } from "./backends.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Backends } from "./backends.ts";
 import { Presence } from "./cluster/presence.ts";
 import { Seal } from "./ledger/seal.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../lib/base/log.ts";
 import { requireOperator } from "./access/first_operator.ts";
 import { openTokens } from "./access/tokens.ts";
 import { listenForMetrics, listenForOperators } from "./api/listen.ts";

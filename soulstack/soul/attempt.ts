@@ -8,8 +8,8 @@
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 import { type RenderedTask, TaskStatus, Verdict } from "../../proto/gen/soul/keeper_pb.ts";
 import { MODULE_STATES } from "../destiny/modules/catalogue.ts";
 import { DURATION, parseDurationMs } from "../destiny/modules/forms.ts";

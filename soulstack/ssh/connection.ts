@@ -9,7 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { FromKeeperSchema, type FromSoul, FromSoulSchema } from "../../proto/gen/soul/keeper_pb.ts";
 import { formatLine, readMessages } from "../destiny/modules/wire.ts";
 import type { AgentExecutable } from "./executable.ts";

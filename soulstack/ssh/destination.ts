@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { REMOTE_COMMAND } from "./remote_command.ts";
 
 /** Where and as whom to log in. The SSH configuration supplies the missing values. */

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { VERSION } from "../../base/version.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { VERSION } from "../../lib/base/version.ts";
 
 /** The prefix of the command's reply line. Login scripts may print other lines before it. */
 export const MARK = "soul-stack:";

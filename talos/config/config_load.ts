@@ -8,17 +8,22 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { isNull } from "../../lang/yaml/resolve.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { isNull } from "../../lib/lang/yaml/resolve.ts";
 import { decodeStruct, type Fields } from "./schema/decode.ts";
 import { encodeDocument } from "./schema/encode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "./schema/mistakes.ts";
 import { documentType, MAIN_KIND, type StructType } from "./schema/schema.ts";
-import { type MapNode, StepBudget, type YamlNode, type YamlText } from "../../lang/yaml/node.ts";
+import {
+  type MapNode,
+  StepBudget,
+  type YamlNode,
+  type YamlText,
+} from "../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
-import { showText } from "../../lang/yaml/shown.ts";
-import { joinDocuments, writeYaml } from "../../lang/yaml/write.ts";
-import { copyDocuments } from "../../lang/yaml/copy.ts";
+import { showText } from "../../lib/lang/yaml/shown.ts";
+import { joinDocuments, writeYaml } from "../../lib/lang/yaml/write.ts";
+import { copyDocuments } from "../../lib/lang/yaml/copy.ts";
 import {
   isFieldName,
   isNewerThanSchema,

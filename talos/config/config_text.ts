@@ -2,9 +2,9 @@
 
 /** Parses a machine configuration or patch into YAML nodes. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { YamlText } from "../../lang/yaml/node.ts";
-import { parseYaml } from "../../lang/yaml/parse.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { YamlText } from "../../lib/lang/yaml/node.ts";
+import { parseYaml } from "../../lib/lang/yaml/parse.ts";
 
 /**
  * Parses YAML text. A syntax error has the wording of Talos's loader, because users search for it.

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
-import { SEED } from "../../base/testing_seed.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { YamlNode } from "../../lang/yaml/node.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { YamlNode } from "../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { goldenFiles, goldenFolders, goldenTest, readGolden } from "./testing.ts";
 

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { parseRelease } from "../../lang/version.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseRelease } from "../../lib/lang/version.ts";
 
 /** Major and minor version of Talos, as one number that can be compared: 1.12 is 1012. */
 export type Contract = number & { readonly contract: unique symbol };

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { stringsOf } from "./adoption/findings.ts";
 import { isJoinDocument } from "./adoption/join_documents.ts";
 import { type ConfigModel, encodeConfig, loadConfig, type ModelDocument } from "./config_load.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { encodeConfig, loadConfig } from "./config_load.ts";
 import { detachConfig, type ServerServices } from "./detach.ts";
 import { makeJoinConfig } from "./join_config.ts";

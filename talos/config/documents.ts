@@ -9,12 +9,12 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { isNull } from "../../lang/yaml/resolve.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { isNull } from "../../lib/lang/yaml/resolve.ts";
 import { decodeAny } from "./schema/decode.ts";
 import { pemFromBase64 } from "./secrets/pem.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
-import { StepBudget } from "../../lang/yaml/node.ts";
+import { StepBudget } from "../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { toPlain } from "./yaml_read.ts";
 

@@ -2,7 +2,7 @@
 
 /** The settings that point a machine at the server's embedded discovery service. @module */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { type Contract, since } from "./contract.ts";
 
 /** The address of the service inside the tunnel. For `http`, Talos uses gRPC without TLS. */

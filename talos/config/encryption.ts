@@ -7,7 +7,7 @@
  * @module
  */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { type ConfigDocument, parseDocuments } from "./documents.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 

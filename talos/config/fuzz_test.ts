@@ -8,8 +8,8 @@
  */
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { CodedError } from "../../base/errors.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { generateBundle } from "./secrets/bundle.ts";
 import { contractOf } from "./contract.ts";
 import { configFacts, parseDocuments } from "./documents.ts";

@@ -7,15 +7,15 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import {
   encodeJoinToken,
   INFRA_PROVIDER_KEY,
   type JoinTokenVersion,
   parseJoinToken,
 } from "./join_token.ts";
-import { joinDocuments, writeYaml } from "../../lang/yaml/write.ts";
+import { joinDocuments, writeYaml } from "../../lib/lang/yaml/write.ts";
 
 /** The connection settings to give to a machine. */
 export interface JoinOptions {

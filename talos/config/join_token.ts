@@ -11,7 +11,7 @@
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { timingSafeEqual } from "node:crypto";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { fromStrictBase64 } from "./secrets/pem.ts";
 
 /** Key of the signed data that names the infrastructure provider. */

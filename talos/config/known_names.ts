@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 
 /** The check for each value type, keyed by the type's name in error messages. */
 const FORMS = {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { versionOfImage } from "../../lang/version.ts";
+import { versionOfImage } from "../../lib/lang/version.ts";
 import { type ConfigDocument, parseDocuments } from "./documents.ts";
 import { applyPatches } from "./patch/patch.ts";
 import { MAIN_KIND } from "./schema/schema.ts";

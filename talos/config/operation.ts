@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { bundleFromYaml } from "./secrets/bundle.ts";
 import { loadConfig, refuseUnknownDocuments } from "./config_load.ts";
 import { parseContract } from "./contract.ts";

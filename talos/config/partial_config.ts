@@ -9,7 +9,7 @@
  * @module
  */
 
-import { writeYaml } from "../../lang/yaml/write.ts";
+import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { type ConfigModel, documentId, encodeConfig, loadConfig } from "./config_load.ts";
 import { parseDocuments } from "./documents.ts";
 import { MAIN_KIND } from "./schema/schema.ts";

@@ -2,8 +2,8 @@
 
 /** Finds the placeholders of other tools, such as talhelper, in the secret fields of a patch. @module */
 
-import { CodedError } from "../../base/errors.ts";
-import type { YamlNode } from "../../lang/yaml/node.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { YamlNode } from "../../lib/lang/yaml/node.ts";
 import { readHeader } from "./config_load.ts";
 import { parseConfigText } from "./config_text.ts";
 import { isSecretPath } from "./redact.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { redactArgument } from "../../base/redact.ts";
-import { mapStrings } from "../../lang/secret_references.ts";
+import { redactArgument } from "../../lib/base/redact.ts";
+import { mapStrings } from "../../lib/lang/secret_references.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
 import { encodeQuery } from "./join_config.ts";

@@ -3,7 +3,7 @@
 /** Hides the values of documents of an unknown kind, any of which may be a secret. @module */
 
 import { createHmac } from "node:crypto";
-import { NodeText, RawScalar, writeYaml } from "../../lang/yaml/write.ts";
+import { NodeText, RawScalar, writeYaml } from "../../lib/lang/yaml/write.ts";
 import type { ConfigModel } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
 import { orderAny } from "./schema/encode.ts";

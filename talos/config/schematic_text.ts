@@ -3,8 +3,8 @@
 /** Parses and edits the YAML of a schematic. Unknown fields are preserved. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
 import { parseSimpleYaml } from "./yaml_read.ts";
 
 /** What the imager, the factory and a bare-metal provider add to an image by themselves. */

@@ -10,13 +10,13 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import {
   createInsertionLimit,
   mapStrings,
   maskValues,
   SECRET_REFERENCE,
-} from "../../lang/secret_references.ts";
+} from "../../lib/lang/secret_references.ts";
 import {
   type ConfigModel,
   documentId,

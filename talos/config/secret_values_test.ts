@@ -8,9 +8,9 @@ import {
   strictEqual,
   throws,
 } from "node:assert/strict";
-import { CodedError, formatError } from "../../base/errors.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { SEED } from "../../base/testing_seed.ts";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { withoutSecretsInErrors } from "../secret_errors.ts";
 import type { TalosTarget } from "../target.ts";
 import { parseDocuments } from "./documents.ts";

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
+import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
 import { type Contract, since } from "./contract.ts";
 import { type ConfigDocument, configFacts, parseDocuments } from "./documents.ts";
 import { applyPatches } from "./patch/patch.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { withPartialEdits } from "../partial_edits.ts";
 import { parseContract } from "./contract.ts";
 import { parseDocuments } from "./documents.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { findRecording, recordingTest } from "../../base/testing_recordings.ts";
+import { findRecording, recordingTest } from "../../lib/base/testing_recordings.ts";
 
 /** Declares a test of Talos's golden files. */
 export function goldenTest(name: string, fn: () => void | Promise<void>): void {

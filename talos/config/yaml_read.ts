@@ -6,12 +6,12 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { isNull } from "../../lang/yaml/resolve.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { isNull } from "../../lib/lang/yaml/resolve.ts";
 import { decodeAny } from "./schema/decode.ts";
-import { StepBudget } from "../../lang/yaml/node.ts";
+import { StepBudget } from "../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
-import { RawScalar } from "../../lang/yaml/write.ts";
+import { RawScalar } from "../../lib/lang/yaml/write.ts";
 
 /**
  * The value of a text that holds one document; mappings become objects.

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { createDowntimeLog, type ProbeResults } from "./downtime.ts";
 
 const INTERVAL_MS = 500;

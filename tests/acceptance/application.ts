@@ -4,7 +4,7 @@
 
 import manifests from "./application.yaml" with { type: "text" };
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 import type { Clients } from "./clients.ts";
 

@@ -3,7 +3,7 @@
 /** The steps that depend on the machines' disks and bootloaders. @module */
 
 import { deepStrictEqual, match, notStrictEqual, ok } from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import {
   applyConfigMap,
   createCluster,

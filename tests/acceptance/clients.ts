@@ -4,8 +4,8 @@
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type { Options } from "./options.ts";
 
 const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));

@@ -3,7 +3,7 @@
 /** The command line of the acceptance suite. @module */
 
 import { parseArgs } from "node:util";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDuration } from "../../lib/lang/duration.ts";
 
 /** Three control planes and two workers. */
 const MAX_MACHINES = 5;

@@ -3,8 +3,8 @@
 /** The steps that roll out config patches: a good one, and bad ones that must be contained. @module */
 
 import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import {
   listNodes,
   machinesRunning,

@@ -3,7 +3,7 @@
 /** The config patches that the steps roll out, in the form that each Talos version reads. @module */
 
 import { stringify } from "yaml";
-import { talosMinor } from "../../lang/version.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { MachineSet } from "./cluster.ts";
 
 /** The documents of a patch. */

@@ -2,7 +2,7 @@
 
 /** Checks the machines, versions and tools of a run before anything is changed. @module */
 
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type { Clients, Resource } from "./clients.ts";
 import { isLeftOut, type Options } from "./options.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import { parse } from "yaml";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { type ApiAccess, type ApiProbe, startApiProbe } from "./api_probe.ts";
 import { describeRequests } from "./application.ts";
 import { createClients } from "./clients.ts";

@@ -4,13 +4,13 @@
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { parse } from "yaml";
-import { codeOf } from "../../base/errors.ts";
-import type { Kind, ResourceType } from "../../cosi/resource.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import type { Kind, ResourceType } from "../../lib/cosi/resource.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
@@ -18,11 +18,11 @@ import { Config, ProviderJoinConfig } from "../../resources/link/join_config.ts"
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { NodeUniqueToken } from "../../resources/link/link.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
-import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { startLab } from "../support/lab_server.ts";
-import { describeRef } from "../../cosi/state/rules.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { describeRef } from "../../lib/cosi/state/rules.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

@@ -3,7 +3,7 @@
 // Tests reading the audit log through the API.
 
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { AuditLogEventType } from "../../proto/gen/omni/management_pb.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";

@@ -6,10 +6,10 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { enrol } from "../../access/accounts/testing.ts";
 import { generateKey } from "../../access/signature/new_key.ts";
 import { openSigner } from "../../access/signature/signer.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { ANN } from "../support/sign_in_server.ts";
 import { startSignInPages } from "./sign_in_site.ts";
 

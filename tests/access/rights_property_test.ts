@@ -5,14 +5,14 @@
 // compares the results with an independent model. `BATUTA_SEED` replays a run.
 
 import { deepEqual, equal, fail, ok } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { setRole } from "../../access/accounts/users.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { patchesOf } from "../../controllers/config/generate/cluster_machine_config_patches.ts";
-import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { draftOf, listResources, newMetadata, putResource } from "../../cosi/typed.ts";
+import { type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { draftOf, listResources, newMetadata, putResource } from "../../lib/cosi/typed.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

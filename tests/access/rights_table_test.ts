@@ -6,8 +6,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { State as StateService } from "../../proto/gen/cosi/resource_pb.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { draftOf, newMetadata, putResource } from "../../lib/cosi/typed.ts";
 import { type Role, ROLES } from "../../resources/auth/roles.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
@@ -15,8 +15,8 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
-import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { isRemovable } from "../../server/api/removals.ts";
 import {
   grant,

@@ -5,7 +5,7 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { getAccount } from "../../access/accounts/users.ts";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { createResource } from "../../cosi/typed.ts";
+import { createResource } from "../../lib/cosi/typed.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { compileGo } from "../support/go_program.ts";

@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
 import { decodeServiceKey } from "../../access/signature/signer.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ClusterMoveService } from "../../proto/gen/batuta/move_pb.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { followRedirects, startWithProvider } from "../support/oidc_provider.ts";
 import { ANN, batutaIn, makeHome, startWithTls } from "../support/sign_in_server.ts";
 

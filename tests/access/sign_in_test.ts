@@ -14,7 +14,7 @@ import { linkUrl, writeHostLink } from "../../access/sign_in/host_link.ts";
 import { createPasswords } from "../../access/sign_in/passwords.ts";
 import { findPerson, forgetRemovedPeople } from "../../access/sign_in/people.ts";
 import { PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
-import { createResource, listResources } from "../../cosi/typed.ts";
+import { createResource, listResources } from "../../lib/cosi/typed.ts";
 import { LABEL_USER_ID, SignIn } from "../../resources/auth/accounts.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { ANN, startWithTls } from "../support/sign_in_server.ts";

@@ -9,11 +9,11 @@ import { authenticate } from "../../access/permissions/principal.ts";
 import { readPgpKey, readPlainKey } from "../../access/signature/public_key.ts";
 import { claimOfCall, claimOfRequest } from "../../access/signature/signed_call.ts";
 import { decodeServiceKey, openSigner } from "../../access/signature/signer.ts";
-import { codeOf } from "../../base/errors.ts";
-import { createState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { identityOf, kindOf } from "../../resources/auth/names.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { askClient, clientTest } from "../support/ask_client.ts";
 
 const HOUR_MS = 3_600_000;

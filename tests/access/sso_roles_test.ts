@@ -6,7 +6,7 @@ import { createAccount, findAccount, getAccount, setRole } from "../../access/ac
 import { reloadPrincipal } from "../../access/permissions/principal.ts";
 import type { Assertion } from "../../access/sign_in/provider.ts";
 import type { NewUsers } from "../../access/sign_in/role_rules.ts";
-import { createResource, listResources } from "../../cosi/typed.ts";
+import { createResource, listResources } from "../../lib/cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import { ANN } from "../support/sign_in_server.ts";

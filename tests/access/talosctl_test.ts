@@ -12,7 +12,7 @@ import {
 } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import { destroyAccount } from "../../access/accounts/users.ts";
-import { createResource, peekResource } from "../../cosi/typed.ts";
+import { createResource, peekResource } from "../../lib/cosi/typed.ts";
 import { rolesOfCertificate } from "../../lab/api/access.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";

@@ -4,10 +4,10 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { createAccount } from "../../access/accounts/users.ts";
 import { GITHUB_CLAIMS, GITLAB_CLAIMS, startIssuer } from "../../access/tokens/testing_issuer.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { connectJson } from "../support/json_api.ts";
 import { batutaCommand } from "../support/program.ts";
 import { startSecured } from "../support/secured_server.ts";

@@ -4,11 +4,11 @@
 /** `batuta ctl cluster adopt` on a server process and emulated self-managed clusters. @module */
 
 import assert from "node:assert/strict";
-import type { MachineId } from "../../base/ids.ts";
+import type { MachineId } from "../../lib/base/ids.ts";
 import { type AdoptOptions, adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
 import { withState } from "../../cli/ctl/connect.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { createResource, findResources } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { createResource, findResources } from "../../lib/cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import {
   type StandaloneCluster,

@@ -4,7 +4,7 @@
 /** A cluster of boards with a grown configuration, from its adoption to its detach. @module */
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { draftOf, findResource, findResources, newMetadata } from "../../cosi/typed.ts";
+import { draftOf, findResource, findResources, newMetadata } from "../../lib/cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

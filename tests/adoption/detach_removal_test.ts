@@ -10,9 +10,9 @@ import { type AdoptingServer, findTarget } from "../../cli/ctl/adoption/server.t
 import { tearDownWithoutReset } from "../../cli/ctl/cluster/detach_removal.ts";
 import { runClusterLock } from "../../cli/ctl/cluster/lock.ts";
 import { exportCluster } from "../../cli/ctl/export/export.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
-import { writeYaml } from "../../lang/yaml/write.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {

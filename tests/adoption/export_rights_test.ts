@@ -3,8 +3,8 @@
 /** Who may export a cluster, what an export records, and why a detach is refused. @module */
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { ClusterExportService } from "../../proto/gen/batuta/export_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -18,7 +18,7 @@ import {
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { managerNameOf } from "../../resources/git_sources/managed.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { reportDetach } from "../../server/services/export/detach_report.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { within } from "../support/server_process.ts";

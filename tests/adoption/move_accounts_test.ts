@@ -4,18 +4,18 @@
 /** Moves a cluster between servers that have accounts and different defaults. @module */
 
 import assert from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { writeSecrets } from "../../cli/ctl/adoption/secrets.ts";
 import { moveCluster, type MoveOptions } from "../../cli/ctl/move/move.ts";
 import { advance, findMove } from "../../cli/ctl/move/steps.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { AdvanceMoveRequest_Step as Step } from "../../proto/gen/batuta/move_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { CLUSTER, DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { makeCluster, type SecuredSite, startSecuredSite } from "../support/secured_cluster.ts";
 import type { Connection } from "../support/secured_server.ts";

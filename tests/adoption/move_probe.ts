@@ -3,10 +3,10 @@
 /** Calls Kubernetes from a worker through the cluster's endpoint, as a kubelet without KubePrism does. @module */
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

@@ -4,7 +4,7 @@
 /** Moves a cluster whose machines are reachable only through the tunnels, and moves it back. @module */
 
 import assert from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { writeSecrets } from "../../cli/ctl/adoption/secrets.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import {
@@ -13,7 +13,7 @@ import {
   findResources,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";

@@ -4,9 +4,9 @@
 // The stock client imports running clusters, unlocks one and aborts the import of another.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import {

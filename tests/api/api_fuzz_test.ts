@@ -6,12 +6,12 @@
 
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { ok } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { provisionService } from "../../link/provision/provision.ts";
 import { usedBytes } from "../../link/testing_fuzz.ts";
 import {
@@ -28,10 +28,10 @@ import { CreateSchematicFromRawRequestSchema } from "../../proto/gen/omni/manage
 import { ClusterSpecSchema, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ProvisionRequestSchema } from "../../proto/gen/siderolink/link_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import type { Service, ServiceMethod } from "../../rpc/grpc/service.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import type { Service, ServiceMethod } from "../../lib/rpc/grpc/service.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createManagementServices, schematicHandlers } from "../../server/api/management.ts";
 import { createPolicy } from "../../server/api/policy.ts";

@@ -5,8 +5,8 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { zstdCompressSync } from "node:zlib";
 import type { Resources, Result, Schemas, WatchEvent } from "../../client/client.js";
-import { poll } from "../../cosi/testing_until.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";

@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { imageLabelsOf } from "../../controllers/machines/inventory/image_labels.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { BootAssetURLRequest_BootAssetKind as Kind } from "../../proto/gen/omni/management_pb.ts";

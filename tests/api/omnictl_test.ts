@@ -3,8 +3,8 @@
 // The command line of the public client, unmodified, against a lab server without authentication.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { writeProgram } from "../../base/write_program.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
@@ -13,7 +13,7 @@ import { readPages } from "../support/manual_pages.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram, type LabServer, startLab } from "../support/lab_server.ts";
 import { managesAccounts } from "./omnictl_accounts.ts";
-import { DICTIONARY_PATH, findClientModule } from "../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH, findClientModule } from "../../lib/lang/zstd/testing.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const TEMPLATE = new URL("../support/go/omnictl/template.yaml", import.meta.url).pathname;

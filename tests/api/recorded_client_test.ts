@@ -6,13 +6,13 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { zstdDecompressSync } from "node:zlib";
-import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
-import { nodeStyle } from "../../lang/yaml/write_scalar.ts";
+import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
+import { nodeStyle } from "../../lib/lang/yaml/write_scalar.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { encodeYamlSpec } from "../../resources/yaml_spec.ts";
 import { namesOf } from "../../server/api/definitions.ts";
-import { recordingTest } from "../../base/testing_recordings.ts";
+import { recordingTest } from "../../lib/base/testing_recordings.ts";
 
 /** One row of the table of the public client's types. */
 interface Row {

@@ -4,15 +4,15 @@
 // Compares the definition of every type of the public client, and round-trips random content.
 
 import { strictEqual } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { silentLogger } from "../../base/log.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { publishDefinitions } from "../../server/api/definitions.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { buildGo } from "../support/go_program.ts";

@@ -8,9 +8,9 @@
  */
 
 import assert from "node:assert/strict";
-import { SERVER_ENVIRONMENT } from "../../base/environment.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { SERVER_ENVIRONMENT } from "../../lib/base/environment.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import type { ServerState } from "../bench/rpc_attack_server.ts";
 import { ATTACKS } from "../bench/rpc_attacks.ts";
 import { endChild } from "../support/child_process.ts";

@@ -10,15 +10,15 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { join } from "node:path";
 import { createAccount } from "../../access/accounts/users.ts";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { createClient as createJsonClient } from "../../client/client.js";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { TokenService } from "../../proto/gen/batuta/token_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startSecured } from "../support/secured_server.ts";
 
 /** These verbs have the same code and parameters for every type, so a few types stand for all. */

@@ -2,7 +2,7 @@
 // @tier full
 
 import { match } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 

@@ -3,8 +3,8 @@
 // Compares number formatting and key order with the public client's YAML library.
 
 import { deepEqual } from "node:assert/strict";
-import { compareKeys } from "../../lang/yaml/key_order.ts";
-import { writeFloat } from "../../lang/yaml/write_scalar.ts";
+import { compareKeys } from "../../lib/lang/yaml/key_order.ts";
+import { writeFloat } from "../../lib/lang/yaml/write_scalar.ts";
 import { askClient, clientTest } from "../support/ask_client.ts";
 
 clientTest("writeFloat() writes numbers as the public client does", async () => {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../proto/gen/batuta/recovery_pb.ts";
 import { EtcdBackup, EtcdBackupOverallStatus } from "../../resources/backup/etcd_backups.ts";
@@ -19,7 +19,7 @@ import {
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { createResource, listResources, TALOS_VERSION } from "../support/server_process.ts";
 import { checkDashboard, HAS_PROMETHEUS } from "../support/prometheus.ts";
-import type { Bucket } from "../../backups/s3_client.ts";
+import type { Bucket } from "../../adapters/backups/s3_client.ts";
 import { type BackupSite, hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 

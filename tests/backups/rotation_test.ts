@@ -9,7 +9,7 @@ import {
   rejects,
   strictEqual,
 } from "node:assert/strict";
-import { findResource } from "../../cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import {
   ClusterSecretsRotationStatus,
   RotateKubernetesCA,

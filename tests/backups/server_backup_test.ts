@@ -5,9 +5,9 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { createRecoveryKey } from "../../cli/backup.ts";
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { serverBackupFindings } from "../../controllers/fleet/alerts/server.ts";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/backup_store.ts";
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { ServerBackupRequest, ServerBackupStatus } from "../../resources/backup/server_backup.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { serveLines } from "./line_process.ts";
 
 const PAUSE_MS = 20;

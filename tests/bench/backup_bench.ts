@@ -8,7 +8,7 @@
  * @module
  */
 
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/backup_store.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { ctl } from "../support/server_process.ts";

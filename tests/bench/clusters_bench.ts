@@ -11,8 +11,8 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { findResources } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { startStack } from "../keeper/harness.ts";
 import { endChild } from "../support/child_process.ts";
 import { residentKib, sized } from "./figures.ts";

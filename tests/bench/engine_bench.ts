@@ -13,16 +13,16 @@
 import process from "node:process";
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { systemClock } from "../../base/clock.ts";
-import { defineController } from "../../cosi/controller.ts";
-import { one } from "../../cosi/inputs.ts";
-import type { Plan } from "../../cosi/plan.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import { Extra, Source, Target } from "../../cosi/engine/testing_types.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { newMetadata } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { defineController } from "../../lib/cosi/controller.ts";
+import { one } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { Extra, Source, Target } from "../../lib/cosi/engine/testing_types.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import { report, sized } from "./figures.ts";
 
 const ITEMS = sized(20_000, 5000);

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { writeExecutable } from "../support/program.ts";
 import { createFleet, type Fleet, longestGapMs } from "./failover_fleet.ts";
 import { copyState, type Run, startRun } from "./failover_servers.ts";

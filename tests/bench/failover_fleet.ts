@@ -4,10 +4,10 @@
 
 import { dirname } from "node:path";
 import { parse } from "yaml";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { startServerProcess } from "../support/server_process.ts";
 import { createMembers } from "./fleet_members.ts";

@@ -9,14 +9,14 @@
 
 import { basename } from "node:path";
 import { parseDocument } from "yaml";
-import { systemClock } from "../../base/clock.ts";
-import { SERVER_ENVIRONMENT } from "../../base/environment.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import { importState } from "../../cosi/store/backup/import_state.ts";
-import { FORMAT } from "../../cosi/store/format.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { SERVER_ENVIRONMENT } from "../../lib/base/environment.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import { importState } from "../../lib/cosi/store/backup/import_state.ts";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { endChild } from "../support/child_process.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 import { freeTcpPort } from "../support/ports.ts";

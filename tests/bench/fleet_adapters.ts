@@ -11,12 +11,12 @@
 
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
-import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
-import type { Tree } from "../../kubernetes/objects.ts";
-import { NODES } from "../../kubernetes/observed.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
+import { NODES } from "../../adapters/kubernetes/observed.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";

@@ -13,8 +13,8 @@
  */
 
 import { writeFile } from "node:fs/promises";
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { BARE_METAL, type Hardware } from "../../lab/hardware.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {

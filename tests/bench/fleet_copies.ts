@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { Machine } from "../../resources/machine/machine.ts";

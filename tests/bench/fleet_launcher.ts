@@ -4,7 +4,7 @@
 
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
-import { shellWord } from "../../base/shell.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 
 /** The executable of an earlier release, which is measured with the same machines. */
 export const BASELINE: string | undefined = Deno.env.get("BATUTA_BENCH_BASELINE") || undefined;

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { nextTick } from "../../base/tick.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { type FleetOptions, startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { preferNativeCipher } from "../../link/wireguard/cipher.ts";

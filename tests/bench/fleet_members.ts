@@ -2,8 +2,8 @@
 
 /** Creates a fleet of cluster members, and waits for their statuses. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import { findResource, findResources } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";

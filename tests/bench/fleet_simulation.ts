@@ -7,14 +7,14 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger as log } from "../../base/log.ts";
-import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger as log } from "../../lib/base/log.ts";
+import { type VirtualClock, virtualClock } from "../../lib/base/testing_clock.ts";
 import { startHeapTrimming } from "../../cli/heap_trim.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { extendStore } from "../../cosi/state/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { extendStore } from "../../lib/cosi/state/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { openDecompressor } from "../../server/api/compression/open_decompressor.ts";
@@ -30,7 +30,7 @@ import { cpuMs, residentKib, sized } from "./figures.ts";
 import { simulateKubernetes, simulateMachines } from "./fleet_adapters.ts";
 import { multiply } from "./fleet_copies.ts";
 import { serveLines } from "./line_process.ts";
-import { createGuardedClock } from "../../base/guarded_clock.ts";
+import { createGuardedClock } from "../../lib/base/guarded_clock.ts";
 import { Announcements } from "../../server/view/announcement_feed.ts";
 
 /** The state of a stopped server, and the number of copies of its machines and clusters. */

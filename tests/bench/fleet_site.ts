@@ -3,7 +3,7 @@
 /** A server with its emulated machines, and the measurements that all kinds of fleets share. @module */
 
 import { once } from "node:events";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { formatValue } from "../../scripts/bench_table.ts";
 import type { ServerProcess } from "../support/server_process.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { openCLibrary } from "../../base/c_library.ts";
-import { nextTick } from "../../base/tick.ts";
+import { openCLibrary } from "../../lib/base/c_library.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import { createPoller, errnoOf, openLibc } from "../../link/system/libc.ts";
 import { AF_INET6, MSG_DONTWAIT, SOCK_CLOEXEC, SOCK_DGRAM } from "../../link/system/linux.ts";
 import {

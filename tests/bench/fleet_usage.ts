@@ -10,8 +10,8 @@
  */
 
 import { ViewService } from "../../proto/gen/batuta/view_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { askLabs, idleCpu, secondsSince, show, type Site } from "./fleet_site.ts";
 
 /** Enough cluster pages to use up the calls that all pages share. */

@@ -14,7 +14,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { startFleet } from "../../lab/fleet/fleet.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";

@@ -9,12 +9,12 @@
 
 import process from "node:process";
 import { enrol } from "../../access/accounts/testing.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
-import type { CallContext } from "../../rpc/grpc/service.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
+import type { CallContext } from "../../lib/rpc/grpc/service.ts";
 import type { AuthMode } from "../../server/api/authorizer.ts";
 import { ANYBODY } from "../../server/api/testing.ts";
 import { grant, startAuthTestServer } from "../../server/api/testing_auth_server.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { CLUSTER, has, startEmptyCluster } from "../rollouts/empty_cluster.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { startAgent, succeeds } from "../keeper/agents.ts";
 import { startStack } from "../keeper/harness.ts";
 import { postRun } from "../keeper/processes.ts";

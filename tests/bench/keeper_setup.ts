@@ -8,7 +8,7 @@
  */
 
 import { strictEqual } from "node:assert";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { hashOfToken } from "../../soulstack/keeper/hosts/registry.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { type Fleet, startFleet } from "../../lab/fleet/fleet.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";

@@ -9,8 +9,8 @@
 
 import { timestampNow } from "@bufbuild/protobuf/wkt";
 import type { Histogram } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
 import { EtcdRoster } from "../../resources/cluster/control_plane.ts";

@@ -8,9 +8,9 @@
  */
 
 import { strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { createResource, selectionOf } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { createResource, selectionOf } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";

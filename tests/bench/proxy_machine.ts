@@ -9,13 +9,13 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { startFleetThread } from "../../lab/fleet/thread.ts";
 import type { KubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { startDevice } from "../../link/device/device.ts";
-import { pipeBoth } from "../../rpc/stream/pipe.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { pipeBoth } from "../../lib/rpc/stream/pipe.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { serveLines } from "./line_process.ts";
 
 /** Boots the emulated machine, which runs the real API server. */

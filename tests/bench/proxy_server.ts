@@ -6,17 +6,17 @@ import { ok } from "node:assert/strict";
 import { parse } from "yaml";
 import { generateKey } from "../../access/signature/new_key.ts";
 import { openSigner, type Signer } from "../../access/signature/signer.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { newMetadata } from "../../cosi/typed.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   CLUSTER,
   createCluster,

@@ -12,7 +12,7 @@ import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import { temporaryDirectory } from "../../registry/testing.ts";
+import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { runProgram } from "../support/run_program.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { startServerProcess, within } from "../support/server_process.ts";

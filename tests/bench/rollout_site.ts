@@ -2,9 +2,9 @@
 
 /** One emulated cluster on a server of its own, for the benchmarks of rollouts. @module */
 
-import { systemClock } from "../../base/clock.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { SERVER_ENVIRONMENT } from "../../base/environment.ts";
+import { SERVER_ENVIRONMENT } from "../../lib/base/environment.ts";
 import { endChild } from "../support/child_process.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { TextLineStream } from "../support/line_stream.ts";

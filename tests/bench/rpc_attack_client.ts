@@ -9,8 +9,8 @@
  * @module
  */
 
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 
 /** The client's measurements. */

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { createLogger } from "../../base/log.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { rawService } from "../../rpc/grpc/service.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { createLogger } from "../../lib/base/log.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { rawService } from "../../lib/rpc/grpc/service.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 
 /** The response of `/state`. */
 export interface ServerState {

@@ -9,8 +9,8 @@
  */
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { Flag, Frame, Http2Code, PREFACE, Setting } from "../../rpc/http2/frames.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { Flag, Frame, Http2Code, PREFACE, Setting } from "../../lib/rpc/http2/frames.ts";
 import {
   block,
   frame,
@@ -20,7 +20,7 @@ import {
   requestBlock,
   settings,
   word,
-} from "../../rpc/http2/testing_peer.ts";
+} from "../../lib/rpc/http2/testing_peer.ts";
 
 const ECHO = "/test.Attack/Echo";
 const TAKE = "/test.Attack/Take";

@@ -9,8 +9,8 @@
 import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import { join } from "node:path";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import { dialTcp, dialUnix } from "../../rpc/stream/tcp.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp, dialUnix } from "../../lib/rpc/stream/tcp.ts";
 import { endChild } from "../support/child_process.ts";
 import { median, report, sized } from "./figures.ts";
 

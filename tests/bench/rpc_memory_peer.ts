@@ -12,15 +12,15 @@
  */
 
 import { join } from "node:path";
-import { createLogger } from "../../base/log.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { rawService } from "../../rpc/grpc/service.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
-import { listenTls } from "../../rpc/stream/tls_listener.ts";
+import { createLogger } from "../../lib/base/log.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { rawService } from "../../lib/rpc/grpc/service.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
+import { listenTls } from "../../lib/rpc/stream/tls_listener.ts";
 
 /** The memory of a process in bytes: RSS, and live heap and external memory. */
 export interface Memory {

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { findResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import {
   StagedCluster_State as State,
   StagedUpgradeService,
@@ -20,8 +20,8 @@ import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../resources/staged_upgrades/summary.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 import { countReady, createLabeledCluster, startFleetServer } from "../support/staged_fleet.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";

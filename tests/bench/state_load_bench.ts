@@ -8,14 +8,14 @@
  * @module
  */
 
-import { tombstoneMetadata } from "../../cosi/state/tombstone.ts";
-import { SERVER_ENVIRONMENT } from "../../base/environment.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { LabelQuery } from "../../cosi/state/label_query.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { tombstoneMetadata } from "../../lib/cosi/state/tombstone.ts";
+import { SERVER_ENVIRONMENT } from "../../lib/base/environment.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { LabelQuery } from "../../lib/cosi/state/label_query.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 import { median, report, sized } from "./figures.ts";
 

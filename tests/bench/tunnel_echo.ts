@@ -8,7 +8,7 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { echo } from "../../link/testing.ts";
 import type * as Tunnel from "../../link/tunnel/tunnel.ts";

@@ -21,7 +21,7 @@ import {
   PROTOCOL_ICMPV6,
   writeIpv6Header,
 } from "../../link/net/ipv6.ts";
-import { steadyClock, TimerQueue } from "../../base/timers.ts";
+import { steadyClock, TimerQueue } from "../../lib/base/timers.ts";
 import { bindUdp, parseEndpoint } from "../../link/udp/udp.ts";
 import { loadCipher } from "../../link/wireguard/cipher.ts";
 import { WireguardCore } from "../../link/wireguard/core.ts";

@@ -11,7 +11,7 @@
  */
 
 import { generateKey } from "../../link/wireguard/keys.ts";
-import { steadyClock } from "../../base/timers.ts";
+import { steadyClock } from "../../lib/base/timers.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 import type { MachinesRequest, Return } from "./tunnel_machines.ts";

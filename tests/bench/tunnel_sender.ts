@@ -6,7 +6,7 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { randomNodeAddress, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { startDevice } from "../../link/device/device.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";

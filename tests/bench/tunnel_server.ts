@@ -7,10 +7,10 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { startTunnel, type Tunnel } from "../../link/tunnel/tunnel.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { serveLines } from "./line_process.ts";
 
 /** A peer as it is stored in the state, and so known after a restart. */

@@ -9,7 +9,7 @@
 
 import { secureRandom } from "../../link/addresses.ts";
 import { keyBytes } from "../../link/wireguard/keys.ts";
-import { steadyClock } from "../../base/timers.ts";
+import { steadyClock } from "../../lib/base/timers.ts";
 import { bindUdpByLibrary } from "../../link/udp/udp_library.ts";
 import { MacWriter } from "../../link/wireguard/cookies.ts";
 import { INITIATION, INITIATION_SIZE } from "../../link/wireguard/messages.ts";

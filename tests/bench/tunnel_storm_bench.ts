@@ -11,7 +11,7 @@
  */
 
 import { generateKey } from "../../link/wireguard/keys.ts";
-import { steadyClock } from "../../base/timers.ts";
+import { steadyClock } from "../../lib/base/timers.ts";
 import { median, report, residentKib, sized } from "./figures.ts";
 import { startProgram } from "./line_process.ts";
 import type { SenderRequest } from "./tunnel_sender.ts";

@@ -3,8 +3,8 @@
 /** The web interface with 10,000 machines in chromium without a GPU, and its cost to the server. @module */
 
 import { type Browser, chromium, type Page } from "playwright-core";
-import { systemClock } from "../../base/clock.ts";
-import { poll } from "../../cosi/testing_until.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
 import { endChild } from "../support/child_process.ts";
 import { BROWSER_FLAGS } from "../ui/browser.ts";
 import { median, report, sized } from "./figures.ts";

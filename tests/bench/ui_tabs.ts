@@ -8,14 +8,14 @@
  */
 
 import { Buffer } from "node:buffer";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import {
   SubscribeRequestSchema,
   UpdateSchema,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
-import { decodeMessage, encodeMessage } from "../../rpc/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "../../lib/rpc/grpc/service.ts";
 import { cpuMs, report, sized } from "./figures.ts";
 import type { LineProcess } from "./line_process.ts";
 

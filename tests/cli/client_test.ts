@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import { delimiter, join } from "node:path";
 import { parse } from "yaml";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { BATUTA } from "../support/program.ts";
 import { startSecured } from "../support/secured_server.ts";

@@ -3,7 +3,7 @@
 // Who is asked before a deletion, and what counts as an answer, with real terminals and pipes.
 
 import { doesNotMatch, equal, match } from "node:assert/strict";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { BATUTA_IN_SHELL } from "../support/program.ts";

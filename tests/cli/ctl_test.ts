@@ -4,20 +4,20 @@
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { readKey } from "openpgp";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { publishDefinitions } from "../../server/api/definitions.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createPolicy } from "../../server/api/policy.ts";

@@ -4,7 +4,7 @@
 // The expected output of the JSONPath cases is that of the real kubectl.
 
 import { strictEqual } from "node:assert/strict";
-import { CASES, DOCUMENT } from "../../lang/testing_jsonpath.ts";
+import { CASES, DOCUMENT } from "../../lib/lang/testing_jsonpath.ts";
 import { hasProgram } from "../support/lab_server.ts";
 
 Deno.test({

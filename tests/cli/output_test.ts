@@ -7,7 +7,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { ctlCommand } from "../../cli/ctl/command.ts";
 import { listLeaves, printsData } from "../../cli/ctl/testing.ts";
-import { findResource, findResources, putResource, replaceResource } from "../../cosi/typed.ts";
+import { findResource, findResources, putResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";

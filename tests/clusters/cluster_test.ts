@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { startDevice } from "../../link/device/device.ts";
 import { runOverGrpc } from "../../link/grpc/wireguard_over_grpc.ts";
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -19,8 +19,8 @@ import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.t
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   CLUSTER,
   createCluster,

@@ -3,7 +3,7 @@
 // Tests API operations, repair and the etcd audit on three control planes and a spare machine.
 
 import assert from "node:assert/strict";
-import { findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { findResource, findResources, putResource } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
@@ -14,9 +14,9 @@ import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
-import { createChannel } from "../../rpc/channel.ts";
-import { createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel } from "../../lib/rpc/channel.ts";
+import { createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   CLUSTER,
   createCluster,

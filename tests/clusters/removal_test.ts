@@ -3,7 +3,7 @@
 // Tests the removal of dead and unresponsive machines, and of a cluster with one machine off.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import type { State } from "../../cosi/state/state.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import type { Quirks } from "../../lab/machine_core.ts";
 import { type ClusterWorld, createWorld } from "../../lab/world.ts";
@@ -31,11 +31,11 @@ import {
   within,
 } from "../support/server_process.ts";
 import { fullTest } from "../support/full_tier.ts";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { answer } from "../support/answer.ts";
 
 /** Starts a cluster and waits until it is ready. */

@@ -4,8 +4,8 @@
 /** Compares statuses with the actual machine state throughout a machine's time in a cluster. */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import type { Resource, ResourceType, SpecOf } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import type { Resource, ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { type EmulatedMachine, type MachineView, startMachine } from "../../lab/machine.ts";
 import {
   ClusterStatusSpec_Phase as Phase,

@@ -10,8 +10,8 @@
  */
 
 import { ok } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { asTrees, readPod, type Tree } from "../../kubernetes/objects.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { asTrees, readPod, type Tree } from "../../adapters/kubernetes/objects.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { KubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";

@@ -4,9 +4,9 @@
 // Takes the machines of a cluster with replicated storage down, against a real control plane.
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
-import { asTrees, readNode, readPod } from "../../kubernetes/objects.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
+import { asTrees, readNode, readPod } from "../../adapters/kubernetes/objects.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -9,7 +9,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { bundleToYaml, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { generateConfig } from "../../talos/config/generate/generate.ts";

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { type Operation, runOperation } from "../../talos/config/operation.ts";
 import { type Answer, askMachinery, buildMachinery, makeTalosBundle } from "./machinery.ts";
 import { JSON_PATCHES, MERGED } from "./operation_patches.ts";

@@ -7,10 +7,10 @@
 
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { checkUserPatch, sanitizeUserPatch } from "../../talos/config/patch/forbidden.ts";
 import { parseOperation, runOperation } from "../../talos/config/operation.ts";
-import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
+import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
 
 interface Expectation {
   readonly compare?: "bytes" | "value";

@@ -6,7 +6,7 @@
  */
 
 import assert from "node:assert/strict";
-import { talosMinor } from "../../lang/version.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import {

@@ -7,7 +7,7 @@ import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { zstdCompressSync } from "node:zlib";
 import { openChannel } from "../../cli/ctl/connect.ts";
-import { findResource } from "../../cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import { createWorld } from "../../lab/world.ts";
 import { PreviewService } from "../../proto/gen/batuta/preview_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
@@ -15,7 +15,7 @@ import {
   ClusterMachineConfigStatus,
   MachineMaintenanceConfig,
 } from "../../resources/config/machine_config.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { unzip } from "../../server/services/support/testing.ts";
 import { exampleCa } from "../../talos/config/testing_site.ts";
 import { CLUSTER, DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";

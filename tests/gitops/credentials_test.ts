@@ -3,15 +3,15 @@
 // The credentials of git sources and notification targets, when their resources are edited.
 
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { putResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import { ConfigSecret, secretNameOf } from "../../resources/config/config_secret.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { NotificationTarget } from "../../resources/notifications/notifications.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startSourceSite } from "./git_source_site.ts";
 
 Deno.test("credentials", async (test) => {

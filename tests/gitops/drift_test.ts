@@ -4,8 +4,8 @@
 // Another tool reconfigures an adopted worker, on a server that requires no acknowledgements.
 
 import { doesNotMatch, equal, match, ok } from "node:assert/strict";
-import { peekResource, putResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "../../proto/gen/talos/machine_pb.ts";
@@ -13,7 +13,7 @@ import { ClusterMachineConfigStatus } from "../../resources/config/machine_confi
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { openNode } from "../../talos/direct.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";

@@ -4,14 +4,14 @@
 // Kills a server while it syncs a git source, which real `sshd` and `git http-backend` serve.
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { findResource } from "../../cosi/typed.ts";
-import { createRepository, HAS_SSHD, serveHttps, serveSsh } from "../../git/testing.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
+import { createRepository, HAS_SSHD, serveHttps, serveSsh } from "../../adapters/git/testing.ts";
 import { createWorld } from "../../lab/world.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   DEADLINE_MS,
   isReady,

@@ -5,14 +5,19 @@
 import { ok } from "node:assert/strict";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { enrol } from "../../access/accounts/testing.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { createRepository, GIT_PASSWORD, serveHttps, type TestFile } from "../../git/testing.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import {
+  createRepository,
+  GIT_PASSWORD,
+  serveHttps,
+  type TestFile,
+} from "../../adapters/git/testing.ts";
 import {
   GitSourceService,
   type GitSourceSettingsSchema,
   type GitSourceStatusSpec,
 } from "../../proto/gen/batuta/git_source_pb.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { machineClass, template } from "./definitions.ts";
 

@@ -5,11 +5,16 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { enrol } from "../../access/accounts/testing.ts";
-import { retryOnConflict } from "../../base/retry.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
 import { formatStatus } from "../../cli/ctl/git_sources/status.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
-import { GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import {
+  peekResource,
+  putResource,
+  removeResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
+import { GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { ChangeSetService } from "../../proto/gen/batuta/change_set_pb.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
@@ -23,12 +28,12 @@ import { MachineClass } from "../../resources/machine/machine.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { put } from "../../server/changes/testing.ts";
-import { planSync } from "../../templates/change_set.ts";
-import { readExisting } from "../../templates/existing.ts";
-import { loadTemplate } from "../../templates/load.ts";
+import { planSync } from "../../resources/templates/change_set.ts";
+import { readExisting } from "../../resources/templates/existing.ts";
+import { loadTemplate } from "../../resources/templates/load.ts";
 import { within } from "../support/server_process.ts";
 import { machineClass, template } from "./definitions.ts";
 import {

@@ -3,7 +3,7 @@
 
 // Manages one cluster of emulated machines as a pipeline does: with Terraform, plans and secrets.
 
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { planChange, planCreation, refuseBadPatch, refuseUpgradeOfManaged } from "./plan_steps.ts";

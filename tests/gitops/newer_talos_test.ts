@@ -4,7 +4,7 @@
 // A cluster whose Talos is newer than the server gets a document that the server does not know.
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
-import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";

@@ -4,7 +4,7 @@
 // Changes a running worker's labels, taints and name, the Kubernetes CA, and kube-proxy.
 
 import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from "node:assert/strict";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import type { NodeRecord } from "../../lab/kubernetes/node_table.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

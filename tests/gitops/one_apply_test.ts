@@ -5,9 +5,9 @@
 
 import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
@@ -17,7 +17,7 @@ import {
 } from "../../resources/notifications/notifications.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { within } from "../support/server_process.ts";
 import { runCtl } from "./site.ts";

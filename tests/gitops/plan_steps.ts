@@ -5,7 +5,12 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { planChanges } from "../../cli/ctl/plan/change_set.ts";
 import type { PlanSummary } from "../../cli/ctl/plan/summary.ts";
-import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import {
+  peekResource,
+  putResource,
+  removeResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";

@@ -4,7 +4,7 @@
 
 import { equal, match, ok } from "node:assert/strict";
 import { planChanges } from "../../cli/ctl/plan/change_set.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import {
   KubernetesManifestGroup as Group,
   KubernetesManifestGroupStatus,

@@ -3,10 +3,10 @@
 // Sends risky changes to a running cluster through `ctl`, git, a secret and the plain state API.
 
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { deleteChange, planChanges } from "../../cli/ctl/plan/change_set.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -16,7 +16,7 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { MachineVolumeStatus } from "../../resources/risk/machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
 import { type Site, startPipeline } from "./site.ts";
 

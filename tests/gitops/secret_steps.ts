@@ -6,7 +6,7 @@ import { deepStrictEqual, doesNotMatch, match, ok, rejects } from "node:assert/s
 import { Buffer } from "node:buffer";
 import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
 import { formatPlan } from "../../cli/ctl/plan/print.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { PreviewService } from "../../proto/gen/batuta/preview_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import {
@@ -17,7 +17,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import * as label from "../../resources/labels.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { put, remove } from "../../server/changes/testing.ts";
 import { knownTokens } from "../../server/join/known_tokens.ts";
 import { unzip } from "../../server/services/support/testing.ts";

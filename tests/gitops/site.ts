@@ -3,7 +3,7 @@
 /** A server with accounts and two free machines, for the steps of `gitops_test.ts`. @module */
 
 import type { Enrolled } from "../../access/accounts/testing.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { createWorld, type World } from "../../lab/world.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -8,10 +8,10 @@
  */
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { retryOnConflict } from "../../base/retry.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { type Content, draftOf, findResource, newMetadata } from "../../cosi/typed.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { type Content, draftOf, findResource, newMetadata } from "../../lib/cosi/typed.ts";
 import { Identity, User } from "../../resources/auth/accounts.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";

@@ -5,8 +5,8 @@
 // Upgrades two clusters of emulated machines from a real git server, through the CLI.
 
 import { deepEqual, equal, match } from "node:assert/strict";
-import { peekResource, putResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";

@@ -2,7 +2,7 @@
 // @tier full
 
 import { ok, strictEqual } from "node:assert";
-import { seeds } from "../../base/testing_seed.ts";
+import { seeds } from "../../lib/base/testing_seed.ts";
 import { FULL_SERVICE, lintAndRun, tryDamaged } from "../../soulstack/destiny/testing_damage.ts";
 
 Deno.test("corrupted sources are rejected with a position, or run to completion", () => {

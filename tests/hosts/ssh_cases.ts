@@ -8,7 +8,7 @@
  */
 
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type { Backends } from "../../soulstack/keeper/backends.ts";
 import { PUSH, TIMINGS } from "../../soulstack/keeper/config/fleet_sections.ts";
 import { Ssh } from "../../soulstack/keeper/links/ssh.ts";

@@ -8,8 +8,8 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
-import { writeProgram } from "../../base/write_program.ts";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { PERMISSIONS } from "../../cli/runtime_flags.js";
 import { ROOT } from "../../scripts/tree.ts";
 import { noop, scenario } from "../../soulstack/destiny/testing.ts";

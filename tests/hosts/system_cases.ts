@@ -8,7 +8,7 @@
  */
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { converge, expect, refuse, task } from "../../soulstack/soul/testing.ts";
 import type { Cases } from "./container.ts";
 

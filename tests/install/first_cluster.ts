@@ -4,7 +4,7 @@
 
 import { match, ok, strictEqual } from "node:assert/strict";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { ROOT } from "../../scripts/tree.ts";

@@ -4,7 +4,7 @@
 
 import { match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { parse, parseAllDocuments } from "yaml";
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import { packageImage } from "../../scripts/package_image.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";

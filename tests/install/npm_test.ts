@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, match } from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { VERSION } from "../../base/version.ts";
+import { VERSION } from "../../lib/base/version.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 import { visitLab } from "./web_interface.ts";

@@ -9,7 +9,7 @@
 
 import { createServer } from "node:net";
 import { DatabaseSync } from "node:sqlite";
-import { startWorker, WORKER_READY } from "../../base/worker.ts";
+import { startWorker, WORKER_READY } from "../../lib/base/worker.ts";
 import asset from "./packaging_asset.txt" with { type: "text" };
 
 /** The worker's reply. */

@@ -10,7 +10,7 @@
 import { ok } from "node:assert";
 import { readdirSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { type SoulprintFacts, SoulprintFactsSchema } from "../../proto/gen/soul/keeper_pb.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
 import type { RunningFleet } from "../../soulstack/keeper/start_fleet.ts";

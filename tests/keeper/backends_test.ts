@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { openDatabase } from "../../soulstack/keeper/store/database.ts";

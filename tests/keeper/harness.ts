@@ -3,10 +3,10 @@
 /** Starts Keepers in the test process, with their own PostgreSQL, Redis and Vault. @module */
 
 import { join } from "node:path";
-import { createLogger } from "../../base/log.ts";
+import { createLogger } from "../../lib/base/log.ts";
 import { commitFiles } from "../../lab/services/repository.ts";
 import { listMissingPrograms, startServices } from "../../lab/services/services.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { mergeDeeply } from "../../soulstack/destiny/value.ts";
 import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
 import type { UiHandler } from "../../soulstack/keeper/api/routes.ts";

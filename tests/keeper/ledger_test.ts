@@ -2,7 +2,7 @@
 // @tier full
 
 import { ok } from "node:assert";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import { endRun } from "../../soulstack/keeper/runs/ending.ts";
 import { runLedger } from "../../soulstack/keeper/store/run_ledger.ts";
 import { takeRun } from "../../soulstack/keeper/store/runs.ts";

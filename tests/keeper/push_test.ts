@@ -3,7 +3,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert";
 import { existsSync, readdirSync } from "node:fs";
 import { freeTcpPort } from "../support/ports.ts";
-import { startChild } from "../../base/child.ts";
+import { startChild } from "../../lib/base/child.ts";
 import { writeExecutable } from "../support/program.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";

@@ -11,7 +11,7 @@ import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarna
 import { MIGRATIONS, readSchemaVersion } from "../../soulstack/keeper/store/migrations.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
-import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
+import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
 import { soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
 import { type Stack, startStack } from "./harness.ts";
 import { type Ask, byRest, type Reply } from "./operator.ts";

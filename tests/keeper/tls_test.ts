@@ -4,7 +4,7 @@
 
 import assert from "node:assert/strict";
 import { freeTcpPort } from "../support/ports.ts";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { logIn } from "../../cli/soulctl/credentials.ts";
 import { createAuthority } from "../../lab/services/authority.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { findProgram } from "../../lab/services/daemon.ts";
-import type { ValueMap } from "../../lang/template/values.ts";
+import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { mergeDeeply } from "../../soulstack/destiny/value.ts";
 import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";

@@ -4,15 +4,15 @@
 /** The calls to Kubernetes against a real API server, where one is installed. */
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { Secret } from "../../base/redact.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { readCheckJob } from "../../controllers/lifecycle/upgrade/check_job.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
-import { createKubernetesApi } from "../../kubernetes/api.ts";
-import { createKubernetesCaller, type KubernetesCaller } from "../../kubernetes/caller.ts";
-import { jobCalls } from "../../kubernetes/jobs.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
+import { createKubernetesApi } from "../../adapters/kubernetes/api.ts";
+import { createKubernetesCaller, type KubernetesCaller } from "../../adapters/kubernetes/caller.ts";
+import { jobCalls } from "../../adapters/kubernetes/jobs.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
 import { createCa } from "../../talos/config/secrets/pki.ts";
 import { endChild } from "../support/child_process.ts";

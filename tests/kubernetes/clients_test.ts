@@ -3,7 +3,7 @@
 /** Unmodified kubectl, Helm and omnictl through the proxy to a real Kubernetes, with accounts. */
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";

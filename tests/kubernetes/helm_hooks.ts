@@ -8,19 +8,22 @@
 
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
-import { systemClock } from "../../base/clock.ts";
-import type { Reason } from "../../base/reason.ts";
-import { Secret } from "../../base/redact.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { renderChart } from "../../cli/ctl/template/helm.ts";
 import { syncManifestGroup } from "../../controllers/kubernetes/manifests/group_pass.ts";
 import { planManifestGroup } from "../../controllers/kubernetes/manifests/group_status.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
-import { fakeResource } from "../../cosi/testing.ts";
-import { createKubernetesCaller, type KubernetesCaller } from "../../kubernetes/caller.ts";
-import { createManifestApi, type ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
-import { asText, asTrees, parseTree, valueAt } from "../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
+import { fakeResource } from "../../lib/cosi/testing.ts";
+import { createKubernetesCaller, type KubernetesCaller } from "../../adapters/kubernetes/caller.ts";
+import {
+  createManifestApi,
+  type ManifestApi,
+} from "../../adapters/kubernetes/manifests/manifest_api.ts";
+import { asText, asTrees, parseTree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
@@ -34,7 +37,7 @@ import {
   ANNOTATION_RETRY_HOOKS,
   LABEL_CLUSTER,
 } from "../../resources/labels.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
 import { createCa } from "../../talos/config/secrets/pki.ts";
 import { startApiServer } from "../support/api_server.ts";

@@ -5,7 +5,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { digestOfGroup } from "../../controllers/kubernetes/manifests/group_progress.ts";
-import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

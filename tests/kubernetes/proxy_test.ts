@@ -8,14 +8,19 @@ import { revokeKey } from "../../access/accounts/keys.ts";
 import { destroyAccount, setRole } from "../../access/accounts/users.ts";
 import { tokenIdOf } from "../../access/signature/bearer.ts";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
+import {
+  createResource,
+  listResources,
+  peekResource,
+  removeResource,
+} from "../../lib/cosi/typed.ts";
 import { KubernetesTokenService } from "../../proto/gen/batuta/kubernetes_pb.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { IdentityLastActive } from "../../resources/auth/accounts.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret, ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { CLUSTER, DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION, within } from "../support/server_process.ts";
 import {

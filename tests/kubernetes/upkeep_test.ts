@@ -5,9 +5,9 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { CodedError } from "../../base/errors.ts";
-import { silentLogger as log } from "../../base/log.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { silentLogger as log } from "../../lib/base/log.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster as Discovery } from "../../proto/gen/talos/discovery_pb.ts";
@@ -21,9 +21,9 @@ import { ExposedService } from "../../resources/kubernetes/services.ts";
 import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { KubernetesNodeAuditResult, KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { implementService } from "../../rpc/grpc/service.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { implementService } from "../../lib/rpc/grpc/service.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { edit } from "../support/edit.ts";
 import { CLUSTER, createCluster, DEADLINE_MS } from "../support/emulated_cluster.ts";

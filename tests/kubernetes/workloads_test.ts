@@ -8,17 +8,17 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { setRole } from "../../access/accounts/users.ts";
-import { systemClock } from "../../base/clock.ts";
-import { Secret } from "../../base/redact.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
-import { createKubernetesApi } from "../../kubernetes/api.ts";
-import { createKubernetesCaller } from "../../kubernetes/caller.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { Secret } from "../../lib/base/redact.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
+import { createKubernetesApi } from "../../adapters/kubernetes/api.ts";
+import { createKubernetesCaller } from "../../adapters/kubernetes/caller.ts";
 import { NodeTable } from "../../lab/kubernetes/node_table.ts";
 import { PodTable } from "../../lab/kubernetes/pod_table.ts";
 import { serveKubernetes } from "../../lab/kubernetes/server.ts";
 import type { PodSummary, WorkloadService } from "../../proto/gen/batuta/workloads_pb.ts";
-import type { Client } from "../../rpc/client.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import type { Client } from "../../lib/rpc/client.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { startWorkloadServer } from "../../server/services/workloads/testing.ts";
 import {
   issueApiServerCertificate,

@@ -3,13 +3,13 @@
 // Tests the discovery service's outer port with the Go client that Talos uses.
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../base/errors.ts";
-import { silentLogger as log } from "../../base/log.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { silentLogger as log } from "../../lib/base/log.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { Cluster as Discovery } from "../../proto/gen/talos/discovery_pb.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { bundleOfSecrets } from "../../talos/config/secrets/bundle.ts";

@@ -4,9 +4,9 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { cp } from "node:fs/promises";
-import { silentLogger } from "../../base/log.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
@@ -30,8 +30,8 @@ import {
 } from "../../resources/link/admission.ts";
 import { NodeUniqueToken } from "../../resources/link/link.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

@@ -3,7 +3,7 @@
 // Tests the installation of Talos: the image, the target disk, and failures.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import type { State } from "../../cosi/state/state.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";

@@ -4,9 +4,9 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { formatError } from "../../base/errors.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { createResource, findResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { createResource, findResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
@@ -30,8 +30,8 @@ import {
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
 import { FeaturesConfig } from "../../resources/system/server.ts";
 import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { defaultToken } from "../../server/join/tokens.ts";
 import { encodeJoinToken, INFRA_PROVIDER_KEY } from "../../talos/config/join_token.ts";
 import { within } from "../support/server_process.ts";

@@ -5,7 +5,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { passphraseOf } from "../../cli/ctl/disk/passphrase.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { formatRecoveryKey } from "../../resources/encryption/sealed_key.ts";
 import { MachineRevocation } from "../../resources/link/admission.ts";
 import { findClusterKey } from "../../server/machine_services/kms/keys.ts";

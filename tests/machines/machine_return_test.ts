@@ -4,9 +4,9 @@
 // Tests how machines rejoin a real server, and the commands that users run for that.
 
 import { match, notStrictEqual, strictEqual } from "node:assert/strict";
-import { parseMachineId } from "../../base/ids.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE } from "../../lab/boot/status.ts";
 import { createWorld } from "../../lab/world.ts";

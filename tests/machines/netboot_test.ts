@@ -11,11 +11,11 @@ import {
   rejects,
   strictEqual,
 } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
-import { openState } from "../../cosi/state/core.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
 import { dnsmasqConfig } from "../../cli/ctl/site/dnsmasq.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, peekResource, putResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { startMachine } from "../../lab/machine.ts";
 import {

@@ -3,9 +3,9 @@
 // Tests the time server with chronyd, which only queries and prints the offset when run with -Q.
 
 import assert from "node:assert/strict";
-import { silentLogger as log } from "../../base/log.ts";
-import { createGuardedClock } from "../../base/guarded_clock.ts";
-import { systemClock } from "../../base/clock.ts";
+import { silentLogger as log } from "../../lib/base/log.ts";
+import { createGuardedClock } from "../../lib/base/guarded_clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { hasProgram } from "../support/run_program.ts";

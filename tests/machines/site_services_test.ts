@@ -4,7 +4,7 @@
 // Tests the built-in time server and discovery service with machines that have no Internet access.
 
 import assert from "node:assert/strict";
-import { listResources, removeResource } from "../../cosi/typed.ts";
+import { listResources, removeResource } from "../../lib/cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";

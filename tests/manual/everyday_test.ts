@@ -6,10 +6,10 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { connectTo } from "../../cli/ctl/connect.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import { planSync } from "../../templates/change_set.ts";
-import { readExisting } from "../../templates/existing.ts";
-import { loadTemplate } from "../../templates/load.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import { planSync } from "../../resources/templates/change_set.ts";
+import { readExisting } from "../../resources/templates/existing.ts";
+import { loadTemplate } from "../../resources/templates/load.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { within } from "../support/server_process.ts";
 import { openShell, type Shell } from "../support/manual_shell.ts";

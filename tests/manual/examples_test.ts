@@ -5,7 +5,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { parse, parseAllDocuments } from "yaml";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { expandVersion } from "../../cli/leading_options.ts";
 import { LINK_NAMES, subcommandOfLink } from "../../cli/roles.ts";
 import { readDocuments } from "../../resources/text/document.ts";

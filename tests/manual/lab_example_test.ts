@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, ok } from "node:assert/strict";
-import { writeProgram } from "../../base/write_program.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
 import { readExample } from "../support/manual_pages.ts";
 import { BATUTA_IN_SHELL } from "../support/program.ts";
 

@@ -12,7 +12,7 @@ import { chooseSettings } from "../../cli/init/settings.ts";
 import { renderSchema } from "../../cli/schema.ts";
 import { listFiles, readFiles } from "../../scripts/tree.ts";
 import { DOCUMENT } from "../../server/config/document.ts";
-import { looksLikeTemplate, parseTemplate } from "../../templates/parse.ts";
+import { looksLikeTemplate, parseTemplate } from "../../resources/templates/parse.ts";
 import { readPages } from "../support/manual_pages.ts";
 
 interface Node {

@@ -5,7 +5,7 @@
 import { ok } from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { endChild } from "../support/child_process.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

@@ -3,14 +3,14 @@
 // Tests notifications on a server with accounts, against a real Alertmanager and SMTP server.
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
-import { putResource, removeResource } from "../../cosi/typed.ts";
+import { putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { NotificationTarget } from "../../resources/notifications/notifications.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
 import type { Settings } from "../../server/services/notifications/testing.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

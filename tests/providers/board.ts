@@ -2,7 +2,7 @@
 
 /** A machine of the lab that boots from the network, behind OpenIPMI's simulated BMC. @module */
 
-import { writeProgram } from "../../base/write_program.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
 import { emptyDisk } from "../../lab/disk.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";

@@ -5,14 +5,14 @@
 // public SDK, with authentication enabled.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import {
   createResource,
   listResources,
   peekResource,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { CloudProvider } from "../../proto/gen/autoscaler/externalgrpc_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
@@ -42,8 +42,8 @@ import {
   InfraProviderStatus,
 } from "../../resources/provider/infra_provider.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { LabCloud } from "./lab_cloud.ts";
 import { buildSdk, Program, providerTest, serveAnswers } from "./programs.ts";

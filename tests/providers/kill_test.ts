@@ -5,9 +5,9 @@
 // server is killed after every BATUTA_KILL_EVERY steps, at an offset that BATUTA_SEED determines.
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { createResource, findResources } from "../../cosi/typed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { createResource, findResources } from "../../lib/cosi/typed.ts";
 import { MachineRequestStatusSpec_Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { Link } from "../../resources/link/link.ts";

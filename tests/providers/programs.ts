@@ -2,7 +2,7 @@
 
 /** The programs that these tests run: the Go program of `sdk/`, simulators, and the command line. @module */
 
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { endChild } from "../support/child_process.ts";
 import { compileGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";

@@ -4,8 +4,8 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import type { State } from "../../cosi/state/state.ts";
-import { putResource } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import {
   ConfigPatchRequest,
   MachineRequest,
@@ -16,7 +16,7 @@ import { startSecured } from "../support/secured_server.ts";
 import { endChild } from "../support/child_process.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
-import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH } from "../../lib/lang/zstd/testing.ts";
 
 const SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 /** The stage of a request that is done. */

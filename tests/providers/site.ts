@@ -3,9 +3,9 @@
 /** A test server with authentication and a tunnel, and helpers for user actions. @module */
 
 import { strictEqual } from "node:assert/strict";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { createResource, findResources } from "../../cosi/typed.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { createResource, findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";

@@ -4,8 +4,8 @@
 // controls its power through IPMI.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { createResource, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { MachineStatusSpec_PowerState as Power } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

@@ -4,8 +4,8 @@
 
 import { strictEqual } from "node:assert/strict";
 import { connectTo } from "../../cli/ctl/connect.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type Application, startApplication } from "../acceptance/application.ts";

@@ -3,9 +3,9 @@
 /** Rolls patches out on real nodes, checks their outcomes, and prints what they cost. @module */
 
 import { deepStrictEqual, fail, match, ok, rejects } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
-import { findResources } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";

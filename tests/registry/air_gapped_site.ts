@@ -8,13 +8,13 @@
  */
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { createResource, listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createResource, listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { NETWORK_BOOT } from "../../lab/boot/network_boot.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";
-import { importBundle } from "../../registry/import.ts";
+import { importBundle } from "../../adapters/registry/import.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { DiscoveryAffiliate } from "../../resources/cluster/discovery_affiliate.ts";
@@ -25,9 +25,9 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";

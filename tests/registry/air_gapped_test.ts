@@ -6,7 +6,7 @@
 
 import { strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "../../registry/testing.ts";
+import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { makeBundle } from "../support/small_bundle.ts";
 

@@ -2,7 +2,7 @@
 
 /** Starts a server in this process that has only offline bundles. @module */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { freeTcpPort, freeUdpPort } from "../support/ports.ts";

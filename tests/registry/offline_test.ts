@@ -3,11 +3,11 @@
 // Tests a cluster's life with only offline bundles: no factory, and no registry but the server's.
 
 import { match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
-import { importBundle } from "../../registry/import.ts";
-import { temporaryDirectory } from "../../registry/testing.ts";
+import { importBundle } from "../../adapters/registry/import.ts";
+import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";

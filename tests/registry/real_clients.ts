@@ -3,11 +3,11 @@
 /** Tests `batuta bundle` and the registry with real clients and a real origin. @module */
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { listResources } from "../../cosi/typed.ts";
-import { listNames } from "../../registry/blobs.ts";
-import { temporaryDirectory } from "../../registry/testing.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
+import { listNames } from "../../adapters/registry/blobs.ts";
+import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH } from "../../lib/lang/zstd/testing.ts";
 import { isDictionary } from "../../server/config/dictionary_file.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 import { within } from "../support/server_process.ts";

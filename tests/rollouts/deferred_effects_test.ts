@@ -4,7 +4,7 @@
 // Patches that break nothing at once reach one machine of the whole cluster, and their revert heals it.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";

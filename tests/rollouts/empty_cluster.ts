@@ -2,8 +2,8 @@
 
 /** A server with one cluster of emulated machines, for the tests of the health gate. @module */
 
-import { instantMs } from "../../cosi/resource.ts";
-import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";

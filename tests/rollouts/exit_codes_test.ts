@@ -3,7 +3,7 @@
 // Commands that wait exit with 0 only when the change that they follow has really happened.
 
 import { equal, match } from "node:assert/strict";
-import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

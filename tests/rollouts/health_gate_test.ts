@@ -4,7 +4,7 @@
 // The stabilization period is 0s throughout: evidence has to stop the rollout, not a timer.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { findResource, removeResource } from "../../cosi/typed.ts";
+import { findResource, removeResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

@@ -4,8 +4,8 @@
 // A patch that breaks a component is reported with that component's error, and can be reverted.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { instantMs } from "../../cosi/resource.ts";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

@@ -4,7 +4,7 @@
 // Tests pauses, windows, a patch that breaks the network, repairs and operations through `ctl`.
 
 import assert from "node:assert/strict";
-import { findResource, findResources, putResource, removeResource } from "../../cosi/typed.ts";
+import { findResource, findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";

@@ -4,7 +4,7 @@
 // The probes of one node on the emulated pod network, in virtual time.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { listNetworkProbes } from "../../controllers/safety/verification/network_tests.ts";
 import {
   describeFailure,
@@ -19,7 +19,7 @@ import {
   type ProbeAction,
 } from "../../controllers/safety/verification/runner.ts";
 import type { ProbeNode, ProbePorts } from "../../controllers/safety/verification/subject.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
 import { admits } from "../../lab/network/firewall.ts";
 import { lookupError } from "../../lab/network/resolver.ts";

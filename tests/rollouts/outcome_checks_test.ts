@@ -2,8 +2,8 @@
 // @tier quick
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { readNodeWorkloads } from "../../kubernetes/node_workloads.ts";
-import type { Tree } from "../../kubernetes/objects.ts";
+import { readNodeWorkloads } from "../../adapters/kubernetes/node_workloads.ts";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import type { MachineEvidence, TalosOutcomes } from "../../talos/outcomes.ts";
 import type { Evidence, Observation } from "../../controllers/safety/health/checks.ts";
 import { baselineOf, withOutcomes } from "../../controllers/safety/health/outcomes.ts";

@@ -4,7 +4,7 @@
 
 import { ok } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { findResource } from "../../cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import {
   type ClusterSpec,

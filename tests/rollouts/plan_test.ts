@@ -3,19 +3,19 @@
 // For random changes of each input, the emulated machines do exactly what the plan has said.
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { caseCount, SEED } from "../../base/testing_seed.ts";
+import { caseCount, SEED } from "../../lib/base/testing_seed.ts";
 import { progressFrames } from "../../cli/ctl/answers.ts";
 import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
 import { redactedText } from "../../controllers/config/config_text.ts";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
+import { PROBE_KINDS } from "../../lib/lang/probe_kinds.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
 import { Chance } from "../simulation/chance.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";

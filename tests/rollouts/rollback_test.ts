@@ -4,8 +4,8 @@
 // A machine that a patch has broken gets its earlier patches back, unattended.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { findResource, putResource, replaceResource } from "../../cosi/typed.ts";
-import { createRepository, serveHttps } from "../../git/testing.ts";
+import { findResource, putResource, replaceResource } from "../../lib/cosi/typed.ts";
+import { createRepository, serveHttps } from "../../adapters/git/testing.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -14,8 +14,8 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { AutoRevertStatus } from "../../resources/config/health_gate_failure.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { ctl, listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 

@@ -3,7 +3,7 @@
 // Rolls out a change that needs reboots to a whole cluster, and kills the server midway.
 
 import { ok, strictEqual } from "node:assert/strict";
-import type { State } from "../../cosi/state/state.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";

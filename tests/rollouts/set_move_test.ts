@@ -4,15 +4,15 @@
 // Workers move between machine sets without a wipe, and commands on a terminal ask before a reboot.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { findResource, findResources } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
+import { findResource, findResources } from "../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { ctl, within } from "../support/server_process.ts";
 import { answer } from "../support/answer.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";

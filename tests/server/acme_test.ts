@@ -11,11 +11,11 @@ import {
   strictEqual,
 } from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { systemClock } from "../../base/clock.ts";
-import { createGuardedClock } from "../../base/guarded_clock.ts";
-import { createLogger } from "../../base/log.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { createGuardedClock } from "../../lib/base/guarded_clock.ts";
+import { createLogger } from "../../lib/base/log.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { findIssued } from "../../server/api/acme/renewal.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";

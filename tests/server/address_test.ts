@@ -8,7 +8,7 @@ import { runUpdateImages } from "../../cli/ctl/address/address.ts";
 import { runClusterEndpoint } from "../../cli/ctl/cluster/endpoint.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { runClusterExport } from "../../cli/ctl/export/export.ts";
-import { createResource, removeResource } from "../../cosi/typed.ts";
+import { createResource, removeResource } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
@@ -17,7 +17,7 @@ import { ClusterExportService } from "../../proto/gen/batuta/export_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import {
   CLUSTER,
   createCluster,

@@ -4,7 +4,7 @@
 
 import { match, rejects, strictEqual } from "node:assert/strict";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { makeHome, startWithTls } from "../support/sign_in_server.ts";
 

@@ -5,11 +5,11 @@
 import assert from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import { AddressService } from "../../proto/gen/batuta/address_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { acmeNamesOf } from "../../server/config/api_url.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { freeTcpPort } from "../support/ports.ts";

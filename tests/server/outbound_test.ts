@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { callS3 } from "../../backups/s3_client.ts";
-import { fetchBuffered } from "../../base/http_client.ts";
-import { silentLogger } from "../../base/log.ts";
-import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
+import { callS3 } from "../../adapters/backups/s3_client.ts";
+import { fetchBuffered } from "../../lib/base/http_client.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { connectImageFactory } from "../../server/api/schematics.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
@@ -63,7 +63,7 @@ Deno.test("fetchBuffered() limits size and time, and follows no redirect", async
 Deno.test("a client with its own connection pool uses the proxy of the environment", async () => {
   await using origin = Deno.serve(LOOPBACK, () => new Response("direct"));
   await using proxy = Deno.serve(LOOPBACK, () => new Response("proxied"));
-  const script = `import * as http from "${import.meta.resolve("../../base/http_client.ts")}";
+  const script = `import * as http from "${import.meta.resolve("../../lib/base/http_client.ts")}";
     const request = { client: http.createHttpClient() };
     const response = await http.fetchBuffered("http://127.0.0.1:${origin.addr.port}", request);
     Deno.stdout.writeSync(await response.bytes());`;

@@ -2,8 +2,8 @@
 
 /** A worker that tries operations with the permissions of a server, and posts their outcomes. @module */
 
-import { replaceProcessEnvironment } from "../../base/environment.ts";
-import { formatError } from "../../base/errors.ts";
+import { replaceProcessEnvironment } from "../../lib/base/environment.ts";
+import { formatError } from "../../lib/base/errors.ts";
 
 /** What the probe works on. */
 export interface Probe {

@@ -5,7 +5,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
-import { realPathOf } from "../../cosi/store/real_path.ts";
+import { realPathOf } from "../../lib/cosi/store/real_path.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { serverPermissionsOf } from "../../server/config/permissions.ts";
 import { HAS_PEBBLE, startPebble } from "../support/pebble.ts";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";
-import { recordingTest } from "../../base/testing_recordings.ts";
+import { recordingTest } from "../../lib/base/testing_recordings.ts";
 import { startServerProcess } from "../support/server_process.ts";
 
 /** The test server has addresses of its own. */

@@ -2,7 +2,7 @@
 
 import { strictEqual } from "node:assert/strict";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { findResource } from "../../cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import { ANNOTATION_SOURCE_URL } from "../../resources/labels.ts";
 import { SysVersion } from "../../resources/system/server.ts";
 import { startSecured } from "../support/secured_server.ts";

@@ -4,10 +4,10 @@
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { codeOf } from "../../base/errors.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
-import { createEtcdClient } from "../../cosi/store/etcd/client.ts";
-import { etcdLayout } from "../../cosi/store/etcd/layout.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
+import { createEtcdClient } from "../../lib/cosi/store/etcd/client.ts";
+import { etcdLayout } from "../../lib/cosi/store/etcd/layout.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { hasProgram } from "../support/run_program.ts";

@@ -2,7 +2,7 @@
 
 /** Seeded random choices for simulations. @module */
 
-import { seededRandom } from "../../base/testing_random.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 
 /** A seeded random generator. The same seed gives the same sequence. */
 export class Chance {

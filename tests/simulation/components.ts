@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { MirrorPod, NodeEvidence } from "../../kubernetes/node_evidence.ts";
+import type { MirrorPod, NodeEvidence } from "../../adapters/kubernetes/node_evidence.ts";
 import { flagError, type Program } from "../../lab/kubernetes/flags.ts";
 import { CONTROL_PLANE_PODS, type PodName } from "../../lab/kubernetes/runtime.ts";
 import { REAL_MS } from "../../lab/boot/timing.ts";

@@ -7,18 +7,18 @@
  * @module
  */
 
-import { testReason } from "../../cosi/testing_reason.ts";
+import { testReason } from "../../lib/cosi/testing_reason.ts";
 import {
   LinkStatusSpecSchema,
   MachineSpecSchema,
   SiderolinkSpecSchema,
   SysVersionSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { defineCollector } from "../../cosi/collector.ts";
-import { type Controller, defineController } from "../../cosi/controller.ts";
-import { every, held, many, one, quiet } from "../../cosi/inputs.ts";
-import { type Plan, type PlanMany, wait } from "../../cosi/plan.ts";
-import { defineResource } from "../../cosi/resource.ts";
+import { defineCollector } from "../../lib/cosi/collector.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { every, held, many, one, quiet } from "../../lib/cosi/inputs.ts";
+import { type Plan, type PlanMany, wait } from "../../lib/cosi/plan.ts";
+import { defineResource } from "../../lib/cosi/resource.ts";
 import type { Chance } from "./chance.ts";
 import type { Device } from "./device.ts";
 

@@ -6,10 +6,15 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { type Content, createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  type Content,
+  createResource,
+  peekResource,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
 import type { EtcdCluster } from "../../lab/etcd/cluster.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../resources/labels.ts";

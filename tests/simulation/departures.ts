@@ -11,14 +11,14 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { clusterMachineConfigStatusController } from "../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { faultyState } from "../../cosi/testing_faults.ts";
-import { createResource, listResources } from "../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { faultyState } from "../../lib/cosi/testing_faults.ts";
+import { createResource, listResources } from "../../lib/cosi/typed.ts";
 import { EtcdCluster } from "../../lab/etcd/cluster.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";

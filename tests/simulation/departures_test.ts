@@ -2,7 +2,7 @@
 // @tier quick
 
 import { deepStrictEqual } from "node:assert/strict";
-import { seeds } from "../../base/testing_seed.ts";
+import { seeds } from "../../lib/base/testing_seed.ts";
 import { simulateDepartures } from "./departures.ts";
 
 /** The number of seeds that the test runs. */

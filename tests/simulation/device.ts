@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { CallOptions } from "../../cosi/plan.ts";
-import type { Observation } from "../../cosi/observation.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { CallOptions } from "../../lib/cosi/plan.ts";
+import type { Observation } from "../../lib/cosi/observation.ts";
 import type { Chance } from "./chance.ts";
 import type { VirtualClock } from "./virtual_clock.ts";
 

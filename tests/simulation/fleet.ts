@@ -9,15 +9,15 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import type { Controller } from "../../cosi/controller.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { faultyState } from "../../cosi/testing_faults.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { Controller } from "../../lib/cosi/controller.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { faultyState } from "../../lib/cosi/testing_faults.ts";
+import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { clusterMachineStatusController } from "../../controllers/clusters/cluster_machine_status.ts";
 import {
   clusterMachineConfigStatusController,

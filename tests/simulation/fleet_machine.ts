@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { Program } from "../../lab/kubernetes/flags.ts";
 import type { ApplyEffect } from "../../talos/api.ts";
 import type { Chance } from "./chance.ts";

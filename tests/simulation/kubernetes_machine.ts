@@ -11,9 +11,9 @@ import {
   componentsOf,
   desiredComponents,
 } from "../../controllers/kubernetes/upgrade/desired_versions.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { type Content, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { type Content, peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {

@@ -18,10 +18,10 @@ import { imagePullRequestController } from "../../controllers/kubernetes/upgrade
 import { imagePullStatusController } from "../../controllers/kubernetes/upgrade/image_pull_status.ts";
 import { minorOf } from "../../controllers/kubernetes/upgrade/order.ts";
 import { kubernetesRolloutController } from "../../controllers/kubernetes/upgrade/rollout.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";

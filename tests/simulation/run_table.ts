@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import { toJson } from "../../soulstack/destiny/value.ts";
 import type { RunOutcome } from "../../soulstack/keeper/ledger/driver.ts";
 import {

@@ -11,8 +11,8 @@
  */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
-import { CodedError, codeOf } from "../../base/errors.ts";
-import { seededRandom } from "../../base/testing_random.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
 import { exec, member, noop, orderOf, scenario } from "../../soulstack/destiny/testing.ts";
 import { Driver } from "../../soulstack/keeper/ledger/driver.ts";
 import type { Lease, Ledger } from "../../soulstack/keeper/ledger/ledger.ts";

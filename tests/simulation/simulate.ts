@@ -15,7 +15,7 @@
 import { randomInt } from "node:crypto";
 import { cpuUsage } from "node:process";
 import { parseArgs } from "node:util";
-import { SEED, seeds } from "../../base/testing_seed.ts";
+import { SEED, seeds } from "../../lib/base/testing_seed.ts";
 import { simulateBadChange } from "./bad_change.ts";
 import { simulateAdoption } from "./clusters/adoption.ts";
 import { simulateClusters } from "./clusters/life.ts";

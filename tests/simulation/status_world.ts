@@ -14,11 +14,11 @@ import { clusterStatusController } from "../../controllers/clusters/cluster_stat
 import { controlPlaneStatusController } from "../../controllers/clusters/control_plane_status.ts";
 import { HEALTHY_KUBERNETES } from "../../controllers/safety/health/testing.ts";
 import { machineSetStatusController } from "../../controllers/clusters/machine_set_status.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { type Content, peekResource, putResource } from "../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { type Content, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";

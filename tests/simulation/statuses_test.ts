@@ -10,7 +10,7 @@
  */
 
 import { deepStrictEqual } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
 import {
   ClusterStatusSpec_Phase as Phase,
   ConditionType,

@@ -7,11 +7,11 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 import type { UpgradePorts } from "../../controllers/lifecycle/upgrade/upgrade_calls.ts";
-import type { Eviction } from "../../kubernetes/api.ts";
-import { readNode, readPod } from "../../kubernetes/objects.ts";
-import { talosMinor } from "../../lang/version.ts";
+import type { Eviction } from "../../adapters/kubernetes/api.ts";
+import { readNode, readPod } from "../../adapters/kubernetes/objects.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCallResult } from "../../talos/upgrade.ts";
 import type { Fleet } from "./fleet.ts";

@@ -3,9 +3,9 @@
 /** Random actions of users and of other clients in the engine simulation. @module */
 
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { formatError } from "../../base/errors.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
-import { findRaw, newMetadata } from "../../cosi/typed.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { findRaw, newMetadata } from "../../lib/cosi/typed.ts";
 import { Extra, GROUP, Group, OUTPUT_TYPES, Part, Source, Target } from "./controllers.ts";
 import type { World } from "./world.ts";
 

@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
 import {
   Cheap,
   Derived,

@@ -8,7 +8,7 @@
 
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 
 /** The microtask turns that run after each wake-up. Longer chains continue after the next one. */
 const TURNS = 60;

@@ -3,7 +3,7 @@
 /** Rolls changes out in waves, with the real controllers on a virtual clock. @module */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { faultyState, type StateCall } from "../../cosi/testing_faults.ts";
-import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import type { State, StateEvent } from "../../cosi/state/state.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { faultyState, type StateCall } from "../../lib/cosi/testing_faults.ts";
+import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { State, StateEvent } from "../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { Chance } from "./chance.ts";
 import {
   OUTPUT_TYPES,

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { State } from "../../cosi/state/state.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../resources/labels.ts";

@@ -9,7 +9,7 @@
  */
 
 import { match, ok, strictEqual } from "node:assert/strict";
-import { writeProgram } from "../../base/write_program.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import {

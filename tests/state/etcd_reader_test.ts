@@ -3,10 +3,10 @@
 // Reads Batuta's etcd records with a program that uses the public COSI runtime's marshalers.
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { changed, draft, KIND, specText } from "../../cosi/state/conformance.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openEtcdStore } from "../../cosi/store/etcd/store.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
+import { changed, draft, KIND, specText } from "../../lib/cosi/state/conformance.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openEtcdStore } from "../../lib/cosi/store/etcd/store.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 

@@ -9,8 +9,8 @@
 
 import { ok } from "node:assert/strict";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { longestGapMs } from "../bench/failover_fleet.ts";
 import {
   CLUSTER,

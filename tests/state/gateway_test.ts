@@ -5,12 +5,12 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { Tokens } from "../../access/issuer/tokens.ts";
 import { tokenIdOf } from "../../access/signature/bearer.ts";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import { FORMAT } from "../../cosi/store/format.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { removeResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { removeResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";

@@ -5,11 +5,11 @@
 // killed at random moments. BATUTA_KILLS sets the number of kills; BATUTA_SEED replays the moments.
 
 import assert from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResources } from "../../cosi/typed.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { type Fleet, startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";

@@ -5,7 +5,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { ctl, type ServerProcess } from "../support/server_process.ts";
 import { checkOpensWithoutLoss, checkServerStarts } from "../support/stored_state.ts";
-import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
+import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
 
 /** The encryption key of all recorded states. It is used only for them. */
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");

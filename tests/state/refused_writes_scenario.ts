@@ -4,10 +4,10 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";
-import { systemClock } from "../../base/clock.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import { refOf } from "../../cosi/resource.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { createWorld } from "../../lab/world.ts";
@@ -22,7 +22,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
 import {
   CLUSTER,

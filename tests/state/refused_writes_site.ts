@@ -4,13 +4,13 @@
 
 import { ok } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { formatError } from "../../base/errors.ts";
-import { startEtcdCluster } from "../../cosi/store/etcd/testing_cluster.ts";
-import { createResource } from "../../cosi/typed.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { startEtcdCluster } from "../../lib/cosi/store/etcd/testing_cluster.ts";
+import { createResource } from "../../lib/cosi/typed.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { startServerProcess } from "../support/server_process.ts";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { openMachineStore } from "../../link/logs/machine_store.ts";
 
 function run(program: string, ...args: string[]): string {

@@ -4,7 +4,7 @@
 
 import { ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { seeds } from "../../base/testing_seed.ts";
+import { seeds } from "../../lib/base/testing_seed.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 import { hasProgram } from "../support/lab_server.ts";
 

@@ -8,8 +8,8 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { refOf } from "../../cosi/resource.ts";
-import { createResource, findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { createResource, findResource, findResources, putResource } from "../../lib/cosi/typed.ts";
 import { DeletedCluster } from "../../resources/backup/etcd_backups.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

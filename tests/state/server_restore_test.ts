@@ -5,9 +5,9 @@
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { dirname } from "node:path";
-import { FORMAT, IMPORTING } from "../../cosi/store/format.ts";
-import { openStopped } from "../../cosi/store/stopped.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { FORMAT, IMPORTING } from "../../lib/cosi/store/format.ts";
+import { openStopped } from "../../lib/cosi/store/stopped.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { setConfigKeys } from "../../cli/config_edit.ts";
 import { hasProgram } from "../support/run_program.ts";

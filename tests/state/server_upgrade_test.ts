@@ -5,10 +5,10 @@
 // All commands are those of that release, before and after.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { shellWord } from "../../base/shell.ts";
-import { writeProgram } from "../../base/write_program.ts";
-import { findResource, findResources } from "../../cosi/typed.ts";
-import { createRepository, serveHttps } from "../../git/testing.ts";
+import { shellWord } from "../../lib/base/shell.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
+import { findResource, findResources } from "../../lib/cosi/typed.ts";
+import { createRepository, serveHttps } from "../../adapters/git/testing.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";

@@ -5,9 +5,9 @@
 
 import assert from "node:assert/strict";
 import { withState } from "../../cli/ctl/connect.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { startEtcdCluster } from "../../cosi/store/etcd/testing_cluster.ts";
-import { createResource, findResources } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { startEtcdCluster } from "../../lib/cosi/store/etcd/testing_cluster.ts";
+import { createResource, findResources } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";

@@ -2,7 +2,7 @@
 // @tier full
 
 import { strictEqual } from "node:assert/strict";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { endChild } from "../support/child_process.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { freeTcpPort } from "../support/ports.ts";

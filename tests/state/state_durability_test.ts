@@ -10,13 +10,13 @@
  */
 
 import { ok, strictEqual } from "node:assert/strict";
-import { SEED } from "../../base/testing_seed.ts";
-import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
-import { changed, draft, KIND, specText } from "../../cosi/state/conformance.ts";
-import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { changed, draft, KIND, specText } from "../../lib/cosi/state/conformance.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { startStateProcess, type StateProcess } from "../support/state_process.ts";
 

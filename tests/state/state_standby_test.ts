@@ -7,8 +7,8 @@
  */
 
 import { match, ok, rejects, strictEqual } from "node:assert/strict";
-import { changed, draft, KIND, ref } from "../../cosi/state/conformance.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
+import { changed, draft, KIND, ref } from "../../lib/cosi/state/conformance.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { startStateProcess } from "../support/state_process.ts";
 

@@ -3,8 +3,8 @@
 /** A server, emulated machines and a real S3 server, for tests of backups and rotations. @module */
 
 import { strictEqual } from "node:assert/strict";
-import { type Bucket, callS3 } from "../../backups/s3_client.ts";
-import { startChild } from "../../base/child.ts";
+import { type Bucket, callS3 } from "../../adapters/backups/s3_client.ts";
+import { startChild } from "../../lib/base/child.ts";
 import type { RealKubernetes } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { type ClusterWorld, createWorld } from "../../lab/world.ts";

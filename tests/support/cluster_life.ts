@@ -7,15 +7,15 @@
  * @module
  */
 
-import type { ResourceType } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
+import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import {
   findResource,
   findResources,
   putResource,
   removeResource,
   selectionOf,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";

@@ -10,7 +10,7 @@
 
 import { stdin } from "node:process";
 import { createInterface } from "node:readline";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { ctlCommand } from "../../cli/ctl/command.ts";
 
 for await (const line of createInterface({ input: stdin })) {

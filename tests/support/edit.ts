@@ -6,10 +6,10 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { type Content, decoded, draftOf } from "../../cosi/typed.ts";
+import { codeOf } from "../../lib/base/errors.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { type Content, decoded, draftOf } from "../../lib/cosi/typed.ts";
 
 /** Replaces the named fields of the spec, and all annotations where some are given. */
 export async function edit<T extends ResourceType>(

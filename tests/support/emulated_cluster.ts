@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { State } from "../../cosi/state/state.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
 import type { World } from "../../lab/world.ts";

@@ -7,7 +7,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 
 /** The timeout of a build with a cold cache, module downloads included. */
 const BUILD_TIMEOUT_MS = 900_000;

@@ -8,11 +8,11 @@
  */
 
 import { fromBinary, type JsonObject, type JsonValue, toBinary } from "@bufbuild/protobuf";
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
-import type { Channel } from "../../rpc/client.ts";
-import type { ChannelOptions } from "../../rpc/channel_options.ts";
-import type { CallOptions } from "../../rpc/grpc/client_call.ts";
-import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
+import type { Channel } from "../../lib/rpc/client.ts";
+import type { ChannelOptions } from "../../lib/rpc/channel_options.ts";
+import type { CallOptions } from "../../lib/rpc/grpc/client_call.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { loadApiMethods } from "../../scripts/docs/api_types.ts";
 import { decodeJson } from "../../server/json_api/decode.ts";
 import { JsonEncoder } from "../../server/json_api/encode.ts";

@@ -7,7 +7,7 @@ import { missingPackages } from "../../lab/node/programs.ts";
 import { endChild } from "./child_process.ts";
 import { BATUTA } from "./program.ts";
 import { TextLineStream } from "./line_stream.ts";
-import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH } from "../../lib/lang/zstd/testing.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 

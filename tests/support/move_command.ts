@@ -3,8 +3,8 @@
 /** Runs `batuta ctl cluster move` in this process. @module */
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { formatError } from "../../base/errors.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { moveCluster, type MoveOptions } from "../../cli/ctl/move/move.ts";
 import { CLUSTER, DEADLINE_MS } from "./emulated_cluster.ts";

@@ -5,7 +5,7 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { createResource } from "../../cosi/typed.ts";
+import { createResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { SecuredSite } from "./secured_cluster.ts";
 import { startSecured } from "./secured_server.ts";

@@ -2,10 +2,13 @@
 
 /** The real client of the probes, for an emulated API without a network. @module */
 
-import type { KubernetesCaller } from "../../kubernetes/caller.ts";
-import { type NetworkProbeCalls, networkProbeCalls } from "../../kubernetes/network_probe.ts";
-import { type ProbePodCalls, probePodCalls } from "../../kubernetes/probe_pod.ts";
-import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import type { KubernetesCaller } from "../../adapters/kubernetes/caller.ts";
+import {
+  type NetworkProbeCalls,
+  networkProbeCalls,
+} from "../../adapters/kubernetes/network_probe.ts";
+import { type ProbePodCalls, probePodCalls } from "../../adapters/kubernetes/probe_pod.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import type { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
 
 /** @param connect Throws if the API does not answer. */

@@ -8,7 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { shellWord } from "../../base/shell.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 import { PERMISSIONS } from "../../cli/runtime_flags.js";
 
 const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));

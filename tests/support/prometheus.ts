@@ -3,7 +3,7 @@
 /** Runs a real Prometheus with the rules and dashboard queries of `deploy/monitoring/`. @module */
 
 import { deepStrictEqual } from "node:assert/strict";
-import { startChild } from "../../base/child.ts";
+import { startChild } from "../../lib/base/child.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram } from "./run_program.ts";
 import { freeTcpPort } from "./ports.ts";

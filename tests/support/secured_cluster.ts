@@ -5,7 +5,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { parse } from "yaml";
 import type { Kubeconfig } from "../../cli/ctl/kubeconfig/file.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import type { KubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { startMachine } from "../../lab/machine.ts";

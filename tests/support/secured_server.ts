@@ -4,14 +4,14 @@
 
 import { enrol, type Enrolled } from "../../access/accounts/testing.ts";
 import type { Signer } from "../../access/signature/signer.ts";
-import { type Logger, silentLogger } from "../../base/log.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
+import { type Logger, silentLogger } from "../../lib/base/log.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
-import { type Channel, type Client, createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../rpc/stream/tls.ts";
+import { type Channel, type Client, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { testTransport } from "../../server/api/testing_auth_server.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";

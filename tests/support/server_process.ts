@@ -3,14 +3,14 @@
 /** Runs a server in a separate process, for tests that call it from outside and kill it. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { systemClock } from "../../base/clock.ts";
-import { draftOf, newMetadata } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { draftOf, newMetadata } from "../../lib/cosi/typed.ts";
 import { type ImageFactory, startImageFactory } from "../../lab/images/image_factory.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { type Channel, createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { type Channel, createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { endChild } from "./child_process.ts";
 import { freeTcpPort, freeUdpPort } from "./ports.ts";
 import { batutaCommand, TEST_PROGRAM } from "./program.ts";

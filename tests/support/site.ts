@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { State } from "../../cosi/state/state.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
 import { createWorld, type World } from "../../lab/world.ts";

@@ -3,12 +3,12 @@
 /** Makes small offline bundles from the lab's image factory and an emulated registry. @module */
 
 import { basename } from "node:path";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { imageRegistry } from "../../lab/images/image_registry.ts";
 import { systemImagesOf } from "../../lab/images/workload_images.ts";
-import { DISTRIBUTIONS } from "../../lang/distribution.ts";
-import { parseReference } from "../../registry/reference.ts";
+import { DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
+import { parseReference } from "../../adapters/registry/reference.ts";
 import { createBundle } from "../../server/services/bundles/create.ts";
 
 /** The `imageFactory.baseUrl` of a server that imports these bundles. Nothing listens there. */

@@ -2,8 +2,8 @@
 
 /** Small clusters for the test and the benchmark of staged upgrades. @module */
 
-import type { State } from "../../cosi/state/state.ts";
-import { findResources } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";

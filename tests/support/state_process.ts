@@ -6,12 +6,12 @@
  * @module
  */
 
-import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { type Channel, createChannel } from "../../rpc/channel.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { type Channel, createChannel } from "../../lib/rpc/channel.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { endChild } from "./child_process.ts";
 
 const SERVER = new URL("state_server.ts", import.meta.url).pathname;

@@ -11,17 +11,17 @@
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { createLogger } from "../../base/log.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
-import { openEtcdStore } from "../../cosi/store/etcd/store.ts";
-import { startEtcd } from "../../cosi/store/etcd/child.ts";
-import { openKvStore } from "../../cosi/store/kv/store.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { closeAfter, type Store } from "../../cosi/state/store.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { createLogger } from "../../lib/base/log.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { createStateService } from "../../lib/cosi/remote/service.ts";
+import { openEtcdStore } from "../../lib/cosi/store/etcd/store.ts";
+import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
+import { openKvStore } from "../../lib/cosi/store/kv/store.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { closeAfter, type Store } from "../../lib/cosi/state/store.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { listenTcp } from "../../lib/rpc/stream/tcp.ts";
 
 const { values } = parseArgs({
   args: Deno.args,

@@ -2,7 +2,7 @@
 
 /**
  * Opens states that earlier releases have stored, and compares what is in them with what those
- * releases showed. The format alone is tested in `cosi/store`.
+ * releases showed. The format alone is tested in `lib/cosi/store`.
  *
  * @module
  */
@@ -10,17 +10,17 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { createArchives } from "../../backups/archive.ts";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
-import { Secret } from "../../base/redact.ts";
+import { createArchives } from "../../adapters/backups/archive.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { Secret } from "../../lib/base/redact.ts";
 import { yamlDocument } from "../../resources/text/print.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { openKvStore } from "../../cosi/store/kv/store.ts";
-import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
-import { findResources } from "../../cosi/typed.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { openKvStore } from "../../lib/cosi/store/kv/store.ts";
+import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { openMachineStore } from "../../link/logs/machine_store.ts";
 import { EtcdBackupEncryption } from "../../resources/backup/etcd_backups.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";

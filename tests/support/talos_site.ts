@@ -7,7 +7,7 @@
  */
 
 import { ok } from "node:assert/strict";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import type { ClusterWorld } from "../../lab/world.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -12,11 +12,11 @@
  * @module
  */
 
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { echo, readPattern, writePattern } from "../../link/testing.ts";
 import { startTunnel } from "../../link/tunnel/tunnel.ts";
-import type { ByteStream } from "../../rpc/stream/stream.ts";
+import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 
 const [command, first = "", second = "", third = "", fourth = ""] = Deno.args;
 const print = (line: string): void =>

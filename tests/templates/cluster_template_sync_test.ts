@@ -15,7 +15,7 @@ import {
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH } from "../../lib/lang/zstd/testing.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { createResource, listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";

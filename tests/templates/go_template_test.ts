@@ -6,10 +6,10 @@
  */
 
 import { deepStrictEqual, strictEqual } from "node:assert";
-import { SEED } from "../../base/testing_seed.ts";
-import { CodedError } from "../../base/errors.ts";
-import { parseTemplate } from "../../lang/template/template.ts";
-import type { Value } from "../../lang/template/values.ts";
+import { SEED } from "../../lib/base/testing_seed.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseTemplate } from "../../lib/lang/template/template.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
 import { Chance } from "../simulation/chance.ts";
 import { askGoProgram, buildGoProgram } from "../support/go_program.ts";
 import { DATA, TemplateWriter } from "./random_go_template.ts";

@@ -16,7 +16,7 @@ import { createResource, listResources, TALOS_VERSION, within } from "../support
 import { startSite } from "../support/site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 

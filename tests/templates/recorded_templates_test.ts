@@ -2,10 +2,10 @@
 // @tier quick
 
 import { strictEqual } from "node:assert";
-import { CodedError } from "../../base/errors.ts";
-import { parseTemplate } from "../../lang/template/template.ts";
-import type { Value } from "../../lang/template/values.ts";
-import { recordingTest } from "../../base/testing_recordings.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { parseTemplate } from "../../lib/lang/template/template.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
+import { recordingTest } from "../../lib/base/testing_recordings.ts";
 
 interface Case {
   readonly name: string;

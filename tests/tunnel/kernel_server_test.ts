@@ -8,8 +8,8 @@
  */
 
 import assert from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { createRemoteState } from "../../lib/cosi/remote/client.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -22,8 +22,8 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { freeTcpPort } from "../support/ports.ts";

@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { randomNodeAddress, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { echo, exchange, pattern } from "../../link/testing.ts";

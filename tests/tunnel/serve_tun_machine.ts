@@ -13,15 +13,15 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { AnySchema } from "@bufbuild/protobuf/wkt";
 import { canonicalIpv6 } from "../../link/addresses.ts";
-import { writeAll } from "../../rpc/stream/write_all.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import {
   MachineStatusEvent_MachineStage as Stage,
   MachineStatusEventSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
 import { EventSinkService } from "../../proto/gen/siderolink/events_pb.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../../server/config/tunnel_ports.ts";
 
 /** Far more than a handshake and a call take on a busy machine, in ms. */

@@ -5,8 +5,8 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { dirname } from "node:path";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   CLUSTER,
   createCluster,

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { formatError } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { randomNodeAddress, secureRandom } from "../../link/addresses.ts";
 import { kernelNet } from "../../link/tunnel/kernel_net.ts";
 import { noTunnel } from "../../link/tunnel/no_tunnel.ts";
@@ -19,9 +19,9 @@ import type { PeerConfig } from "../../link/peers.ts";
 import { echo, exchange, pattern } from "../../link/testing.ts";
 import { type PacketTunnel, startTunnel, type TunnelMode } from "../../link/tunnel/tunnel.ts";
 import { runOverGrpc, wireguardOverGrpcService } from "../../link/grpc/wireguard_over_grpc.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel } from "../../lib/rpc/client.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../lib/rpc/stream/tcp.ts";
 import { TextLineStream } from "../support/line_stream.ts";
 
 /** The port of the echo server inside the tunnel. */

@@ -11,7 +11,7 @@
  */
 
 import assert from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
+import { silentLogger } from "../../lib/base/log.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey, type KeyPair } from "../../link/wireguard/keys.ts";
 import { acceptOne, echo, readPattern, writePattern } from "../../link/testing.ts";

@@ -5,7 +5,7 @@
 /** Uses the controls for daily operation in a browser, and checks each outcome on the server. @module */
 
 import { ok } from "node:assert/strict";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { drainSteps, settingSteps, statusSteps } from "./controls/clusters.ts";

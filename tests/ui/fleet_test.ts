@@ -6,7 +6,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { MachineLabel } from "../../resources/machine/machine.ts";
 import { assertAccessible } from "./browser.ts";
 import { type Ui, uiTest } from "./harness.ts";

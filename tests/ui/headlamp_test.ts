@@ -8,7 +8,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { unpackTar } from "modern-tar";
 import { revokeKey } from "../../access/accounts/keys.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources } from "../../lib/cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { MachineLabel } from "../../resources/machine/machine.ts";
 import { bundleForBrowser } from "../../scripts/build_ui.ts";

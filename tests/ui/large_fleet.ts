@@ -8,12 +8,12 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { systemClock } from "../../base/clock.ts";
-import type { Reason } from "../../base/reason.ts";
-import { seededRandom } from "../../base/testing_random.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { poll } from "../../cosi/testing_until.ts";
-import { listResources, putResource, removeResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { seededRandom } from "../../lib/base/testing_random.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
+import { listResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,
   ClusterStatusSpec_Phase as Phase,

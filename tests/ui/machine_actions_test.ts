@@ -6,7 +6,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";

@@ -8,9 +8,9 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { changePerson, findPerson } from "../../access/sign_in/people.ts";
 import { CreateLinkRequestSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { GetRequestSchema, WatchRequestSchema } from "../../proto/gen/cosi/resource_pb.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import { CURRENT_USER_ID, CurrentUser } from "../../resources/auth/current_user.ts";
-import { framed, readWebReply, WEB } from "../../rpc/grpc/testing_web.ts";
+import { framed, readWebReply, WEB } from "../../lib/rpc/grpc/testing_web.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { cookieOf } from "./harness.ts";
 

@@ -9,7 +9,7 @@ import { region, untilReady } from "./clusters/page_actions.ts";
 import { inspect, setPause } from "./controls/fixture.ts";
 import { uiTest } from "./harness.ts";
 import { go } from "./setup/page_actions.ts";
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";

@@ -5,9 +5,9 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { enrol } from "../../access/accounts/testing.ts";
 import { redactedText } from "../../controllers/config/config_text.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { poll } from "../../cosi/testing_until.ts";
+import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
 import {
   type Content,
   draftOf,
@@ -16,7 +16,7 @@ import {
   peekResource,
   putResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
 import { ConfigTrialSchema, TrialStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -46,9 +46,9 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { Code } from "../../rpc/grpc/status.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { Code } from "../../lib/rpc/grpc/status.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { startUi, type Ui } from "./harness.ts";

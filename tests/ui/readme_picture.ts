@@ -2,7 +2,7 @@
 
 // Takes the README screenshot: the start page of a real server with a simulated fleet.
 
-import { putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { OngoingTask } from "../../resources/cluster/cluster_statuses.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { startUi } from "./harness.ts";

@@ -9,7 +9,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fromBinary, toJsonString } from "@bufbuild/protobuf";
 import type { Page, Request } from "playwright-core";
 import { SubscribeRequestSchema } from "../../proto/gen/batuta/view_pb.ts";
-import { framed, WEB } from "../../rpc/grpc/testing_web.ts";
+import { framed, WEB } from "../../lib/rpc/grpc/testing_web.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { assertAccessible } from "./browser.ts";

@@ -11,7 +11,7 @@ import { PASSWORD } from "../../access/sign_in/testing.ts";
 import { generateKey } from "../../access/signature/new_key.ts";
 import { connectTo } from "../../cli/ctl/connect.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
-import { createClient } from "../../rpc/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
 import { startWithProvider } from "../support/oidc_provider.ts";
 import { ANN } from "../support/sign_in_server.ts";
 import { HAS_BROWSER, launchBrowser } from "./browser.ts";

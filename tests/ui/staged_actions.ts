@@ -9,7 +9,7 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { listResources, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_REPLACE, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";

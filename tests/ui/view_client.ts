@@ -8,8 +8,8 @@
 
 import { ok } from "node:assert/strict";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { poll } from "../../cosi/testing_until.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
 import {
   type Explanation,
   type Failure,
@@ -19,7 +19,7 @@ import {
   type Update,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
-import { type Channel, createClient } from "../../rpc/client.ts";
+import { type Channel, createClient } from "../../lib/rpc/client.ts";
 
 type What = NonNullable<MessageInitShape<typeof SubscribeRequestSchema>["what"]>;
 

@@ -2,20 +2,20 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import type { Signer } from "../../access/signature/signer.ts";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { progressFrames } from "../../cli/ctl/answers.ts";
 import { explain } from "../../cli/ctl/explain/explain.ts";
 import { firstFrame, waitFor } from "../../cli/ctl/live_view.ts";
-import { refOf } from "../../cosi/resource.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { poll } from "../../cosi/testing_until.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { poll } from "../../lib/cosi/testing_until.ts";
 import {
   findResource,
   peekResource,
   putResource,
   removeResource,
   replaceResource,
-} from "../../cosi/typed.ts";
+} from "../../lib/cosi/typed.ts";
 import { HistoryService } from "../../proto/gen/batuta/history_pb.ts";
 import {
   type ClusterProgress,
@@ -29,8 +29,8 @@ import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createClient } from "../../rpc/client.ts";
-import { Code } from "../../rpc/grpc/status.ts";
+import { createClient } from "../../lib/rpc/client.ts";
+import { Code } from "../../lib/rpc/grpc/status.ts";
 import { grant, outcomeOf } from "../../server/api/testing_auth_server.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
 import { fillFleet, type LargeFleet } from "./large_fleet.ts";

@@ -4,7 +4,7 @@
 // A cluster of Talos Linux on a server that is switched to ALT Orchestra.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { findResource, replaceResource } from "../../cosi/typed.ts";
+import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

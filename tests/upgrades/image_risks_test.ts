@@ -4,7 +4,7 @@
 // The image and downgrade checks of a real server, on emulated machines.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { findResource, findResources, putResource } from "../../lib/cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { createWorld } from "../../lab/world.ts";

@@ -4,13 +4,13 @@
 // Kubernetes versions from the tags of a real registry, and from an Admin.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources as listStored } from "../../cosi/typed.ts";
-import { digestOf } from "../../registry/manifest.ts";
-import { temporaryDirectory } from "../../registry/testing.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources as listStored } from "../../lib/cosi/typed.ts";
+import { digestOf } from "../../adapters/registry/manifest.ts";
+import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { KubernetesReleaseList } from "../../resources/kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";

@@ -4,10 +4,10 @@
 
 import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
 import { minorOf } from "../../controllers/kubernetes/upgrade/order.ts";
-import type { State } from "../../cosi/state/state.ts";
-import { findResource } from "../../cosi/typed.ts";
+import type { State } from "../../lib/cosi/state/state.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import { type ClusterWorld, createWorld } from "../../lab/world.ts";
-import { versionOfImage } from "../../lang/version.ts";
+import { versionOfImage } from "../../lib/lang/version.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";

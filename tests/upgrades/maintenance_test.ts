@@ -4,7 +4,7 @@
 // Installations and upgrades of machines that are in no cluster.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import { emptyDisk } from "../../lab/disk.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import {
@@ -16,8 +16,8 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ANNOTATION_APPLY_IN_MAINTENANCE, LABEL_MACHINE } from "../../resources/labels.ts";
 import { MaintenanceTaskStatus } from "../../resources/machine/maintenance_task.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { createChannel, createClient } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../lib/rpc/client.ts";
+import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import {
   createCluster,
   DEADLINE_MS,

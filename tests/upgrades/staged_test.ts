@@ -4,7 +4,7 @@
 // Tests a staged upgrade across two minor versions on emulated machines, through the CLI.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { findResource, findResources } from "../../cosi/typed.ts";
+import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { createWorld } from "../../lab/world.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";

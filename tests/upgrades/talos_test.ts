@@ -3,8 +3,8 @@
 // Upgrades of Talos by a real server on emulated machines.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { refOf } from "../../cosi/resource.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { META_UPGRADE } from "../../lab/boot/status.ts";
 import type { ClusterWorld } from "../../lab/world.ts";

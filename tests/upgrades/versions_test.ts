@@ -3,11 +3,11 @@
 // Versions that come from the image factory.
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { systemClock } from "../../base/clock.ts";
-import { silentLogger } from "../../base/log.ts";
-import { openState } from "../../cosi/state/core.ts";
-import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { silentLogger } from "../../lib/base/log.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { Quirks } from "../../resources/media/media.ts";

@@ -7,7 +7,7 @@
  */
 
 import { render } from "preact";
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { createTransport } from "../core/connection/transport.ts";
 import { followAddress } from "../core/frame/address.ts";
 import { createHost } from "../core/hooks/host.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { useEffect, useRef, useState } from "react";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { TextField } from "../core/parts/form.tsx";
 import { Text } from "../core/parts/text.tsx";
 import { saveLogin, type StoredLogin } from "./stored_login.ts";

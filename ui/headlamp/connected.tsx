@@ -8,7 +8,7 @@
  */
 
 import { type ReactNode, useEffect, useLayoutEffect, useMemo } from "react";
-import { codeOf, formatError } from "../../base/errors.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
 import { createCell } from "../core/connection/store.ts";
 import { createHost, useStore } from "../core/hooks/host.ts";
 import { Button } from "../core/parts/button.tsx";

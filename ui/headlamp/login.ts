@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { createApi } from "../core/connection/api.ts";

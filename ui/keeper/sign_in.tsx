@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { useEffect, useState } from "react";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { Notice } from "../core/parts/badge.tsx";
 import { Checkbox, Form, TextField } from "../core/parts/form.tsx";
 import { HelpLink } from "../core/parts/help_link.tsx";

@@ -4,7 +4,7 @@
 
 import { render } from "preact";
 import { useEffect, useLayoutEffect, useState } from "react";
-import { formatError } from "../../base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { useAppearance } from "../core/frame/preferences.ts";
 import { type IndexedPage, loadManualIndex, searchManual } from "../core/text/manual_search.ts";
 import { copyText } from "../core/text/transfer.ts";

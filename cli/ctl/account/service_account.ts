@@ -8,7 +8,7 @@
  */
 
 import { makeServiceKey } from "../../../access/signature/new_key.ts";
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { identityOf, isEmail } from "../../../resources/auth/names.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";

@@ -3,10 +3,10 @@
 /** Options and helpers shared by the user, service account and provider commands. @module */
 
 import { Option } from "@commander-js/extra-typings";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import type { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { findRole, type Role, ROLES } from "../../../resources/auth/roles.ts";
-import type { Client } from "../../../rpc/client.ts";
+import type { Client } from "../../../lib/rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import type { ConnectOptions } from "../connect.ts";
 import type { Format } from "../output/formats.ts";
@@ -25,7 +25,7 @@ export async function withManagement<T>(
   work: (management: Management) => Promise<T>,
 ): Promise<T> {
   const { withState } = await import("../connect.ts");
-  const { createClient } = await import("../../../rpc/client.ts");
+  const { createClient } = await import("../../../lib/rpc/client.ts");
   const { ManagementService } = await import("../../../proto/gen/omni/management_pb.ts");
   return await withState(
     options,

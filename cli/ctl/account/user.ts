@@ -2,11 +2,11 @@
 
 /** `batuta ctl user` and `batuta ctl whoami`. @module */
 
-import { sh } from "../../../base/shell.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
 import { CURRENT_USER_ID, CurrentUser } from "../../../resources/auth/current_user.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,13 +2,13 @@
 
 /** `batuta ctl address status` and `update-images`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { draftOf, findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { draftOf, findResource } from "../../../lib/cosi/typed.ts";
 import { AddressService } from "../../../proto/gen/batuta/address_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,10 +2,10 @@
 
 /** Undoes an adoption that is not finished. Each step can be repeated. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { findResource, removeResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { findResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

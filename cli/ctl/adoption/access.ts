@@ -3,7 +3,7 @@
 /** Reads the credentials and addresses with which an adoption calls the nodes. @module */
 
 import { X509Certificate } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { issueTalosClientCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { parseTalosconfig } from "../../../talos/config/secrets/talosconfig.ts";

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import { openHttpConnection, readText } from "../../../rpc/http1/client.ts";
-import { dialTcp } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { openHttpConnection, readText } from "../../../lib/rpc/http1/client.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { parseNodeAddress } from "../../../talos/direct.ts";

@@ -2,10 +2,10 @@
 
 /** Finds and reads the nodes of a cluster that the server does not manage yet. @module */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import { retry } from "../../../base/retry.ts";
-import { compareNames, oneLine } from "../../../base/words.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import { retry } from "../../../lib/base/retry.ts";
+import { compareNames, oneLine } from "../../../lib/base/words.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "../../../proto/gen/talos/machine_pb.ts";
 import type { RunningMachine } from "../../../talos/config/adoption/plan.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";

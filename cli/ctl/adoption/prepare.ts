@@ -2,9 +2,9 @@
 
 /** Plans an adoption, and lets the server and the nodes check the plan. It changes nothing. @module */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";

@@ -2,7 +2,7 @@
 
 /** Formats the plan of an adoption. @module */
 
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import type { Finding } from "../../../talos/config/adoption/plan.ts";

@@ -2,9 +2,9 @@
 
 /** Writes the resources of an adopted cluster. Every write can be repeated. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import {
   type Content,
   createResource,
@@ -15,7 +15,7 @@ import {
   putResource,
   removeResource,
   selectionOf,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { adoptionTokenName, isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -43,8 +43,13 @@ import type { AdoptionPlan } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";
-import { extensionsIdOf, NAME_ANNOTATION, setIdOf, weightedIdOf } from "../../../templates/ids.ts";
-import { clusterSpecOf, setSpecOf } from "../../../templates/specs.ts";
+import {
+  extensionsIdOf,
+  NAME_ANNOTATION,
+  setIdOf,
+  weightedIdOf,
+} from "../../../resources/templates/ids.ts";
+import { clusterSpecOf, setSpecOf } from "../../../resources/templates/specs.ts";
 import { withSecretRedacted } from "../join_token/join_token.ts";
 import { applyChange } from "../plan/change_set.ts";
 import type { ReadNode } from "./nodes.ts";

@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster adopt`: takes over a running cluster, or undoes an unfinished adoption. @module */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { writeOutput } from "../../output_write.ts";
 import { followProgress } from "../cluster/progress.ts";

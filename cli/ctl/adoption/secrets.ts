@@ -3,7 +3,7 @@
 /** Stores and deletes the write-only secrets of an adoption. @module */
 
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
-import { type Channel, createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { SECRET_PREFIX } from "../../../talos/config/adoption/credentials.ts";
 
 /** Stores the values by name. One that the server has already stays as it is. */

@@ -2,14 +2,14 @@
 
 /** The connection, the output and the deadline that all steps of an adoption share. @module */
 
-import { CodedError, formatError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources } from "../../../cosi/typed.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import type { Channel } from "../../../rpc/channel.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import type { ReadNode } from "./nodes.ts";
 import { isServerAway, waitFor } from "../live_view.ts";

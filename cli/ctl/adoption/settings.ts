@@ -7,7 +7,7 @@
  * @module
  */
 
-import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   argumentName,

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";

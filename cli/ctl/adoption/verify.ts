@@ -2,10 +2,10 @@
 
 /** Waits for the server's own comparison of the connected machines, before the unlock. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { ClusterKubernetesNodes, KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import type { Adoption } from "./resources.ts";

@@ -2,15 +2,15 @@
 
 /** Reads and follows the audit log. The API cannot filter a followed log, so the client filters too. @module */
 
-import { systemClock } from "../../../base/clock.ts";
-import { codeOf } from "../../../base/errors.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import {
   ManagementService,
   type ReadAuditLogResponse,
 } from "../../../proto/gen/omni/management_pb.ts";
 import { identityOf } from "../../../resources/auth/names.ts";
 import { auditCells, type AuditLine as Line } from "../../../resources/text/audit_line.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { isColorTerminal, writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,12 +2,12 @@
 
 /** Implements the Cluster Autoscaler's external gRPC API for the machine sets of one cluster. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   CloudProvider,
   Instance_State as InstanceState,
 } from "../../../proto/gen/autoscaler/externalgrpc_pb.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { NodeGroup, NodeGroups } from "./node_groups.ts";
 
 /** The autoscaler's error class for everything except exhausted quota. */

@@ -8,10 +8,10 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import type { NamedNode } from "../../../proto/gen/autoscaler/externalgrpc_pb.ts";
 import {
   ClusterMachineIdentity,

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { NamedNodeSchema } from "../../../proto/gen/autoscaler/externalgrpc_pb.ts";
 import {
   ClusterMachineIdentity,

@@ -2,13 +2,13 @@
 
 /** `batuta ctl autoscaler`: serves the Cluster Autoscaler, which cannot sign API requests, using the caller's credentials. @module */
 
-import { silentLogger } from "../../../base/log.ts";
-import { classifyHost } from "../../../lang/config/address.ts";
-import { formatHostPort, parseHostPort } from "../../../lang/host_port.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
+import { classifyHost } from "../../../lib/lang/config/address.ts";
+import { formatHostPort, parseHostPort } from "../../../lib/lang/host_port.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
-import { createRpcServer } from "../../../rpc/server.ts";
-import { listenTcp } from "../../../rpc/stream/tcp.ts";
-import { listenTls } from "../../../rpc/stream/tls_listener.ts";
+import { createRpcServer } from "../../../lib/rpc/server.ts";
+import { listenTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { listenTls } from "../../../lib/rpc/stream/tls_listener.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

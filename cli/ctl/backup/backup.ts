@@ -2,9 +2,9 @@
 
 /** `batuta ctl backup create --server` and `bucket`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import type { ServerBackupStatusSpec } from "../../../proto/gen/batuta/durability_pb.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import {

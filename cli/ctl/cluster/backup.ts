@@ -2,11 +2,11 @@
 
 /** `batuta ctl backup create` and `list` for the etcd of a cluster. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources, putResource, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources, putResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   EtcdBackup,
@@ -18,7 +18,7 @@ import { getCluster } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { createTable } from "../output/table.ts";
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { withTimeout } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import { print, timeOrNull } from "../output/print.ts";

@@ -2,22 +2,22 @@
 
 /** Shows or sets the release channel of a cluster. @module */
 
-import { retryOnConflict } from "../../../base/retry.ts";
-import { oneLine } from "../../../base/words.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { isNewerPatch, PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
-import type { Channel } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { usageError } from "../../usage.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster, readCluster } from "./list.ts";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 

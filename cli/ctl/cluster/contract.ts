@@ -2,11 +2,11 @@
 
 /** Shows and changes a cluster's version contract. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource } from "../../../cosi/typed.ts";
-import { parseRelease } from "../../../lang/version.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource } from "../../../lib/cosi/typed.ts";
+import { parseRelease } from "../../../lib/lang/version.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";

@@ -2,17 +2,17 @@
 
 /** `batuta ctl cluster create`: builds a cluster template from its options, and syncs or prints it. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
-import { planSync } from "../../../templates/change_set.ts";
-import { readExisting } from "../../../templates/existing.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import { loadTemplate } from "../../../templates/load.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import { planSync } from "../../../resources/templates/change_set.ts";
+import { readExisting } from "../../../resources/templates/existing.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import { loadTemplate } from "../../../resources/templates/load.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { writeOutput } from "../../output_write.ts";
 import { withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";

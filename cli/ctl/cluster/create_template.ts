@@ -2,17 +2,21 @@
 
 /** Builds the cluster template that the options of `batuta ctl cluster create` describe. @module */
 
-import { parseGoDuration, printDuration } from "../../../lang/duration.ts";
+import { parseGoDuration, printDuration } from "../../../lib/lang/duration.ts";
 import { basename, extname } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
-import { setIdOf } from "../../../templates/ids.ts";
-import type { PatchItem, SetDocument, TemplateDocument } from "../../../templates/model.ts";
+import { setIdOf } from "../../../resources/templates/ids.ts";
+import type {
+  PatchItem,
+  SetDocument,
+  TemplateDocument,
+} from "../../../resources/templates/model.ts";
 import { readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 import type { Server } from "../answers.ts";
@@ -31,7 +35,7 @@ import { patchItemOf } from "../settings/scope.ts";
 import { type VipOptions, vipPatchOf } from "../settings/vip.ts";
 import { readCount, readList, readSeconds, readSelector } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
-import { claimNamed, listFree, pickFree } from "../../../templates/free_machines.ts";
+import { claimNamed, listFree, pickFree } from "../../../resources/templates/free_machines.ts";
 import { chooseVersions, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
 

@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster delete`. @module */
 
-import { sh } from "../../../base/shell.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { withState } from "../connect.ts";
 import { deleteChange } from "../plan/change_set.ts";

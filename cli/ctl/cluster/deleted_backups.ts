@@ -2,9 +2,9 @@
 
 /** `batuta ctl backup list --deleted`. @module */
 
-import { oneLine } from "../../../base/words.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { DeletedCluster } from "../../../resources/backup/etcd_backups.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";

@@ -2,10 +2,10 @@
 
 /** Deletes a cluster whose machines must keep running. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 

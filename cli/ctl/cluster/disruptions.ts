@@ -2,17 +2,17 @@
 
 /** Shows or sets how a cluster's machines are taken down. @module */
 
-import { retryOnConflict } from "../../../base/retry.ts";
-import { oneLine } from "../../../base/words.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import {
   draftOf,
   findResource,
   findResources,
   replaceResource,
   selectionOf,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";

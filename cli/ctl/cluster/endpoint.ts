@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster endpoint`: shows or moves the control plane endpoint. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { draftOf, findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { draftOf, findResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { addressOf, withEndpoint } from "../../../resources/cluster/own_endpoint.ts";

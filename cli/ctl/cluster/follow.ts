@@ -2,15 +2,15 @@
 
 /** Follows a long-running operation on a cluster and prints its progress. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { LiveView, ResourceType } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { LiveView, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { selectionOf } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { followTypes } from "../live_view.ts";
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 
 /**
  * Calls `look` after each resource change until it returns a result. `say` prints a line unless it

@@ -2,12 +2,12 @@
 
 /** Reads the free machines for `cluster create`, and chooses the versions that suit them. @module */
 
-import { compareNames } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { compareNames } from "../../../lib/base/words.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import type { Inventory } from "../../../templates/free_machines.ts";
+import type { Inventory } from "../../../resources/templates/free_machines.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { defaultTalosVersion, matchVersion } from "../../../resources/talos/default_versions.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";

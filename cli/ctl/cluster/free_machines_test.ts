@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
-import { claimNamed, pickFree } from "../../../templates/free_machines.ts";
+import { claimNamed, pickFree } from "../../../resources/templates/free_machines.ts";
 import { chooseVersions } from "./free_machines.ts";
 import { inventoryOf, machineOf } from "./testing.ts";
 

@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster label`. @module */
 
-import { retryOnConflict } from "../../../base/retry.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import { draftOf, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import { draftOf, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,22 +2,22 @@
 
 /** `batuta ctl cluster list`, and the lookup of cluster names. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
 import { type ContextsOptions, printList } from "../across_contexts.ts";
-import { wordsOf } from "../../../base/words.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { readSelection } from "../usage.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
-import type { Channel } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/client.ts";
 import { readProblems, warnOfProblems } from "../problems.ts";
 
 /** Whether a label is one that users may set. */

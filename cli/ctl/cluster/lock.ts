@@ -2,10 +2,10 @@
 
 /** `batuta ctl cluster lock` and `unlock`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import { findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import {

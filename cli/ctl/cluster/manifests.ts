@@ -2,13 +2,13 @@
 
 /** `batuta ctl cluster manifests`: how the bootstrap manifests differ from the cluster. @module */
 
-import { oneLine } from "../../../base/words.ts";
-import { KEPT_FOR } from "../../../lang/yaml/manifests.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { KEPT_FOR } from "../../../lib/lang/yaml/manifests.ts";
 import {
   KubernetesSyncManifestResponse_ResponseType as ResponseType,
   ManagementService,
 } from "../../../proto/gen/omni/management_pb.ts";
-import { type Channel, createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";

@@ -2,9 +2,9 @@
 
 /** Follows a cluster after it was created, scaled or deleted, and prints one line for each step. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import {
   type ClusterProgress,
   RolloutBlocker_Kind as Blocker,

@@ -2,8 +2,8 @@
 
 /** `batuta ctl cluster protect` and `unprotect`. @module */
 
-import { retryOnConflict } from "../../../base/retry.ts";
-import { draftOf, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { draftOf, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster reboot`: a rolling reboot, which the server carries out. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { listedNames, oneLine } from "../../../base/words.ts";
-import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -13,7 +13,7 @@ import {
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followRequests, isRebootOver } from "../machine/drain.ts";

@@ -2,10 +2,10 @@
 
 /** `batuta ctl cluster restore` and `recover`: run a dry run, ask for confirmation, then restore etcd. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh, shellWord } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh, shellWord } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import {
   type EtcdRecoveryAnswer,
   type EtcdRecoverySpec,
@@ -20,7 +20,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
 import { readList } from "../usage.ts";
-import { oneLine, wordsOf } from "../../../base/words.ts";
+import { oneLine, wordsOf } from "../../../lib/base/words.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 interface RestoreOptions extends ConnectOptions, ConfirmOptions {

@@ -2,10 +2,10 @@
 
 /** `batuta ctl cluster rotate`. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, putResource } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import { SecretRotationSpec_Component as Component } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   ClusterSecretsRotationStatus,

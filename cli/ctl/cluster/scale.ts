@@ -3,9 +3,9 @@
 /** `batuta ctl cluster scale` and `batuta ctl machine move`. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan, ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

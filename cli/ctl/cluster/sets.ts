@@ -2,9 +2,9 @@
 
 /** Finds the machine sets of a cluster by their short names. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 

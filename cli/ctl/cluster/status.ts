@@ -2,8 +2,8 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
-import { aboutDuration, oneLine, wordsOf } from "../../../base/words.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { aboutDuration, oneLine, wordsOf } from "../../../lib/base/words.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import {
   type ClusterProgress,
   RolloutBlocker_Kind as Blocker,
@@ -16,10 +16,10 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { readTimeout } from "../usage.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
-import { findResource, newMetadata } from "../../../cosi/typed.ts";
+import { findResource, newMetadata } from "../../../lib/cosi/typed.ts";
 import { create } from "@bufbuild/protobuf";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { formatData, formatItem, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";

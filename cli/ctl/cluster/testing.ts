@@ -3,12 +3,12 @@
 /** Builds resources for the tests of the cluster commands. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { type Content, newMetadata } from "../../../cosi/typed.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { type Content, newMetadata } from "../../../lib/cosi/typed.ts";
 import { LABEL_READY_TO_USE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import type { Inventory } from "../../../templates/free_machines.ts";
+import type { Inventory } from "../../../resources/templates/free_machines.ts";
 
 /** A resource with this content. */
 export function resourceOf<T extends ResourceType>(

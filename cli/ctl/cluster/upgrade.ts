@@ -2,10 +2,10 @@
 
 /** `batuta ctl cluster upgrade`: changes the versions of a cluster and follows its machines. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { selectionOf } from "../../../cosi/typed.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { selectionOf } from "../../../lib/cosi/typed.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -28,7 +28,7 @@ import { applyChanges, hasChanges, planOperation, refusalOf } from "../plan/chan
 import { usageError } from "../../usage.ts";
 import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
-import { aboutDuration, oneLine } from "../../../base/words.ts";
+import { aboutDuration, oneLine } from "../../../lib/base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {

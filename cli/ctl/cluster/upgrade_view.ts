@@ -2,8 +2,8 @@
 
 /** Renders the plan of an upgrade and the logs of failed machines. @module */
 
-import { oneLine } from "../../../base/words.ts";
-import type { LiveView } from "../../../cosi/resource.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import type { LiveView } from "../../../lib/cosi/resource.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { nameOf, planUpgrade } from "../../../resources/cluster/upgrade_summary.ts";

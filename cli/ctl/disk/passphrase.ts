@@ -3,7 +3,7 @@
 /** `batuta ctl disk passphrase`: unseals a partition's LUKS passphrase with a recovery key. @module */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   type ClusterKey,
   parseRecoveryKeys,

@@ -3,7 +3,7 @@
 /** `batuta ctl disk recovery-key`: prints the recovery key of a cluster's disks. @module */
 
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";

@@ -2,9 +2,9 @@
 
 /** `batuta ctl doctor`: prints the server's findings. @module */
 
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { type Diagnosis, ViewService } from "../../../proto/gen/batuta/view_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";

@@ -2,10 +2,10 @@
 
 /** Finds the type and the name that the arguments of `explain` stand for. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

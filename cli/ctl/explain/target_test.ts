@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects } from "node:assert/strict";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, newMetadata } from "../../../cosi/typed.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
-import { TestState } from "../../../templates/testing.ts";
+import { TestState } from "../../../resources/templates/testing.ts";
 import { findTarget } from "./target.ts";
 
 Deno.test("the old Node of a renamed machine is told from an unknown name", async () => {

@@ -8,10 +8,10 @@
  * @module
  */
 
-import { retryOnConflict } from "../../../base/retry.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { type Content, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { type Content, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/services.ts";
 import { ANNOTATION_CLUSTER_DETACH, ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";

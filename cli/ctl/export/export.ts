@@ -3,16 +3,16 @@
 /** `batuta ctl cluster export`. @module */
 
 import { resolve } from "node:path";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterExportService } from "../../../proto/gen/batuta/export_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type AdoptingServer, waitForRemoval } from "../adoption/server.ts";

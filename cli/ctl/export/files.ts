@@ -4,16 +4,16 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
-import { makePrivateDirectory } from "../../../base/private_directory.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { makePrivateDirectory } from "../../../lib/base/private_directory.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import {
   ClusterExportService,
   type ExportedCluster,
   type ExportedMachine,
 } from "../../../proto/gen/batuta/export_pb.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { createClient } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { isTunnelUrl } from "../../../talos/config/detach.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { bundleFromYaml } from "../../../talos/config/secrets/bundle.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import { shellWord } from "../../../base/shell.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { shellWord } from "../../../lib/base/shell.ts";
 import type { ExportedCluster, ExportedMachine } from "../../../proto/gen/batuta/export_pb.ts";
 import { editsBetween } from "../../../talos/config/adoption/edits.ts";
 import {

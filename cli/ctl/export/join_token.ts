@@ -2,8 +2,8 @@
 
 /** Deletes the join token of an adopted cluster after its detach. @module */
 
-import { sh } from "../../../base/shell.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { limitsOf } from "../../../resources/link/join_token_terms.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { findJoinToken } from "../adoption/resources.ts";

@@ -3,9 +3,9 @@
 /** Reaches the nodes of an exported cluster without the server, and detaches them. @module */
 
 import { isIP } from "node:net";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { dialTcp } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { encryptedVolumes, isServerKey } from "../../../talos/config/encryption.ts";

@@ -3,12 +3,12 @@
 /** The subcommands of `batuta ctl source`. @module */
 
 import { toJson } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { GitSourceInfoSchema, GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { readCredentialFile } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";

@@ -3,8 +3,8 @@
 /** Formats the status of git sources. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import {
   type GitSourceError,
   type GitSourceInfo,

@@ -2,11 +2,11 @@
 
 /** `batuta ctl history`: lists and shows the changes that clients made. @module */
 
-import { oneLine } from "../../../base/words.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { pastContentText } from "../../../resources/text/past_change.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

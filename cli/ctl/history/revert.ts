@@ -2,11 +2,11 @@
 
 /** `batuta ctl revert`: undoes a change by writing the previous content of its resource. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { withState } from "../connect.ts";

@@ -3,17 +3,17 @@
 /** Implements the subcommands of `batuta ctl jointoken`. @module */
 
 import { type Timestamp, timestampDate, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../../base/errors.ts";
-import { REDACTED } from "../../../base/redact.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import {
   createResource,
   findResource,
   findResources,
   putResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import {
   ANNOTATION_DEPENDENTS,
@@ -35,7 +35,7 @@ import {
   tokenStateOf,
   whyTokenIsInvalid,
 } from "../../../resources/link/join_token_terms.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { isColorTerminal } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

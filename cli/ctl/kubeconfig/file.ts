@@ -4,8 +4,8 @@
 
 import { existsSync } from "node:fs";
 import { type Document, isMap, isSeq, parseDocument, YAMLSeq } from "yaml";
-import { CodedError } from "../../../base/errors.ts";
-import { parseYaml } from "../../../lang/yaml/parse.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
 import { readText } from "../../input_file.ts";
 import { HOST, splitPathList } from "../../platform.ts";
 import { replacePrivateFile } from "../../replace_file.ts";

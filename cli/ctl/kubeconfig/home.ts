@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { homeVariable, HOST, inKubeFolder } from "../../platform.ts";
 
 /** A path under `~/.kube`. */

@@ -4,14 +4,14 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import { KubernetesTokenService } from "../../../proto/gen/batuta/kubernetes_pb.ts";
 import {
   type KubeconfigRequestSchema,
   ManagementService,
 } from "../../../proto/gen/omni/management_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { isColorTerminal } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

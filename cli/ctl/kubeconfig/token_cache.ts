@@ -8,8 +8,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";

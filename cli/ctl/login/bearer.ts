@@ -4,9 +4,9 @@
 
 import { isBearerToken, TOKEN_PREFIX, tokenIdOf } from "../../../access/signature/bearer.ts";
 import type { Signer } from "../../../access/signature/signer.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { classifyHost } from "../../../lang/config/address.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { classifyHost } from "../../../lib/lang/config/address.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 
 /** Throws unless the connection is encrypted or local: whoever sees a token can use it. */
 export function requireTls(server: string, secret: string): void {

@@ -2,8 +2,8 @@
 
 /** `batuta ctl context`: lists, selects, creates, renames and deletes contexts. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, loginOf } from "../connect.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { decodeLeniently } from "../../../lang/text_encoding.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { decodeLeniently } from "../../../lib/lang/text_encoding.ts";
 import { homeVariable, HOST, ownConfigFile } from "../../platform.ts";
 import { replacePrivateFile, withFileLock } from "../../replace_file.ts";
 

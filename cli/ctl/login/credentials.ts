@@ -8,8 +8,8 @@
  */
 
 import type { Signer } from "../../../access/signature/signer.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import type { Login } from "./contexts.ts";
 
 /**

@@ -2,9 +2,9 @@
 
 /** `batuta ctl machine config`: the Talos configuration that a machine has, without its secrets. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { ctl } from "../../../base/shell.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,8 +2,8 @@
 
 /** `batuta ctl machine diff`: shows the pending and applied configuration changes of a machine. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
   MachineConfigDiff,
@@ -12,7 +12,7 @@ import {
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 

@@ -2,17 +2,17 @@
 
 /** `batuta ctl machine revoke`, `reset-token` and `split`. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, putResource } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { Link, LinkStatus } from "../../../resources/link/link.ts";
 import { MachineRevocation, SharedUUID } from "../../../resources/link/admission.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 

@@ -2,11 +2,11 @@
 
 /** `batuta ctl machine label`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { ctl } from "../../../base/shell.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import { createResource, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineLabel, MachineStatus } from "../../../resources/machine/machine.ts";
 import type { ConfirmOptions } from "../confirm.ts";

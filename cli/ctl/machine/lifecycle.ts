@@ -2,9 +2,9 @@
 
 /** `batuta ctl machine install` and `upgrade`, for a machine that is in no cluster. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import {
   MaintenanceLifecycleRequest_Operation as Operation,
@@ -14,7 +14,7 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";

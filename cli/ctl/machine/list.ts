@@ -2,9 +2,9 @@
 
 /** `batuta ctl machine list`: one line for each machine. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource, SpecOf } from "../../../cosi/resource.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -13,13 +13,13 @@ import { isPhysicalDisk, MachineStatus } from "../../../resources/machine/machin
 import { reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { getCluster } from "../cluster/list.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
 import { readSelection } from "../usage.ts";
-import { compareNames, wordsOf } from "../../../base/words.ts";
+import { compareNames, wordsOf } from "../../../lib/base/words.ts";
 import { type Format, isData } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
-import type { Channel } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/client.ts";
 import { readMachineReasons, readProblems, warnOfProblems } from "../problems.ts";
 
 interface ListOptions extends ContextsOptions {

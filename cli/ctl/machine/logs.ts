@@ -6,10 +6,10 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { entryOf, readableLine } from "../../../resources/text/log_line.ts";
-import { type Channel, createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
 import { untilInterrupted } from "../signal.ts";

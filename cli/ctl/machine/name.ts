@@ -2,12 +2,12 @@
 
 /** Resolves hostnames and addresses to machine UUIDs, and shows UUIDs as hostnames. @module */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import type { Kind, Resource } from "../../../cosi/resource.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
-import { findResources } from "../../../cosi/typed.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { Kind, Resource } from "../../../lib/cosi/resource.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
 import { LABEL_CLUSTER_MACHINE, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
 import {

@@ -2,11 +2,11 @@
 
 /** `batuta ctl machine lock`, `unlock`, `replace` and `wipe`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { Selection, State } from "../../../cosi/state/state.ts";
-import { findResource, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { Selection, State } from "../../../lib/cosi/state/state.ts";
+import { findResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
@@ -23,7 +23,7 @@ import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 import { createReleaseRule, RELEASES_LATER } from "./release_rule.ts";
 import { readTimeout } from "../usage.ts";
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { withMachine } from "./operations.ts";
 import { acrossRestarts, liveFrames } from "../live_view.ts";
 import { Machine } from "../../../resources/machine/machine.ts";

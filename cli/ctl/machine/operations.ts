@@ -2,11 +2,11 @@
 
 /** Connects a command to the server's machine operations API. @module */
 
-import { parseMachineId } from "../../../base/ids.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine, withNamedMachines } from "./name.ts";
 

@@ -2,14 +2,14 @@
 
 /** `batuta ctl machine reboot` and `shutdown`. @module */
 
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import type { CheckHealthReply } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { isReady, reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
-import { type CallOptions, type Client, createClient } from "../../../rpc/client.ts";
+import { type CallOptions, type Client, createClient } from "../../../lib/rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { asksAlways } from "../plan/ask.ts";

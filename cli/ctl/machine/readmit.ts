@@ -3,8 +3,8 @@
 /** `batuta ctl machine readmit`. @module */
 
 import { isIP } from "node:net";
-import { createResource, findResource } from "../../../cosi/typed.ts";
-import { refOf } from "../../../cosi/resource.ts";
+import { createResource, findResource } from "../../../lib/cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import {
   ANNOTATION_READMIT_FROM,
   ANNOTATION_READMIT_FROM_DISK,

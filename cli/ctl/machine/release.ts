@@ -2,10 +2,10 @@
 
 /** `batuta ctl machine release` and `cluster release`: force-remove machines whose removal is stuck. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -14,7 +14,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { readHostNames } from "./name.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
 

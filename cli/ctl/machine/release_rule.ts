@@ -2,7 +2,7 @@
 
 /** Decides when `batuta ctl machine replace --release` force-removes the old machine. @module */
 
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 
 /** A release skips the drain, so a machine that was seen alive must be away for longer than a reboot. */
 const AWAY_MS = 3 * 60_000;

@@ -2,9 +2,9 @@
 
 /** `batuta ctl machine restart-service`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
 

@@ -2,9 +2,9 @@
 
 /** `batuta ctl machine show`: everything about one machine, on one page. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";

@@ -4,15 +4,15 @@
 
 import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { retryOnConflict } from "../../../base/retry.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import {
   createResource,
   draftOf,
   findResource,
   newMetadata,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
   ClusterMaintenanceSpecSchema as Schema,

@@ -3,9 +3,9 @@
 /** Describes the maintenance windows, pause and auto-repair status of a cluster. @module */
 
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
-import { parseDuration, printDuration } from "../../../lang/duration.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
+import { parseDuration, printDuration } from "../../../lib/lang/duration.ts";
 import type {
   ClusterMaintenanceSpec as Spec,
   MaintenanceWindow,
@@ -18,7 +18,7 @@ import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repa
 import { findHold, findOpening, printTime } from "../../../resources/maintenance/hold.ts";
 import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { createTable } from "../output/table.ts";
-import { listedNames, oneLine } from "../../../base/words.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import { type Description, timeOrNull } from "../output/print.ts";
 
 const MAX_NAMES = 10;

@@ -2,13 +2,13 @@
 
 /** Switches the machines of a moving cluster from one server to the other. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { ClusterMoveService, type ClusterMoveSpec } from "../../../proto/gen/batuta/move_pb.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { mapNodes } from "../adoption/nodes.ts";
 import { type AdoptingServer, waitUntil } from "../adoption/server.ts";
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { groupsOf, returningGroupsOf } from "./machines.ts";
 

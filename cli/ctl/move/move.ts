@@ -2,10 +2,10 @@
 
 /** `batuta ctl cluster move`. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
-import { findResource, findResources } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import {
   AdvanceMoveRequest_Step as Step,
   ClusterMoveSpec_Phase as Phase,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import {
   AdvanceMoveRequest_Step as Step,
   ClusterMoveService,
@@ -20,7 +20,7 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMove } from "../../../resources/cluster/handover.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/server.ts";
 import { checkBalancer, usesBalancer } from "../adoption/steps.ts";
 import { verifyImport } from "../adoption/verify.ts";

@@ -2,15 +2,15 @@
 
 /** The subcommands of `batuta ctl notification` that change or test something. @module */
 
-import { sh } from "../../../base/shell.ts";
-import { type Ref, refOf } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { NotificationService } from "../../../proto/gen/batuta/notification_pb.ts";
 import {
   NotificationSilence,
   NotificationTarget,
 } from "../../../resources/notifications/notifications.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { readCredentialFile } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -3,8 +3,8 @@
 /** The option `--output` of the commands that read. @module */
 
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { formatError } from "../../../base/errors.ts";
-import { parsePathTemplate } from "../../../lang/jsonpath.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { parsePathTemplate } from "../../../lib/lang/jsonpath.ts";
 import { usageError } from "../../usage.ts";
 
 /** A format for people. Each command has its own. */

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { oneLine } from "../../../base/words.ts";
-import { exactJson, parsePathTemplate } from "../../../lang/jsonpath.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { exactJson, parsePathTemplate } from "../../../lib/lang/jsonpath.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type DataFormat, type Format, isData, templateOf } from "./formats.ts";
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { terminalCode } from "../../output_write.ts";
 
 /** Writes rows under a header; later batches keep the widths of earlier ones. */

@@ -2,12 +2,12 @@
 
 /** `batuta ctl patch list` and `show`, and the lookup of patch names. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
@@ -26,7 +26,7 @@ import { printRows } from "../output/rows.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { readSelection } from "../usage.ts";
 import { print } from "../output/print.ts";
-import type { LabelQuery } from "../../../cosi/state/label_query.ts";
+import type { LabelQuery } from "../../../lib/cosi/state/label_query.ts";
 
 /** The option `--cluster` of the patch commands. */
 export interface PatchOptions extends ConnectOptions {

@@ -2,9 +2,9 @@
 
 /** Retries the config patches that were rolled back. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ConfigRollback, rolledBackPatches } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { writeOutput } from "../../output_write.ts";

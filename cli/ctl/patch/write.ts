@@ -2,11 +2,11 @@
 
 /** `batuta ctl patch create`, `edit` and `delete`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { ctl } from "../../../base/shell.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   LABEL_CLUSTER,

@@ -10,16 +10,16 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import { createRemoteState } from "../../../cosi/remote/client.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { type Content, draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { createRemoteState } from "../../../lib/cosi/remote/client.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { type Content, draftOf, findResource, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import type { Channel } from "../../../rpc/channel.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import {
   confirm,
   type Confirmation,

@@ -3,12 +3,12 @@
 /** The client of the server's change sets: builds changes, plans them and applies them. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
-import type { Ref } from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { draftOf, newMetadata } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import {
   type ChangePlan,
   ChangeSetService,
@@ -21,9 +21,9 @@ import {
   RiskAcknowledgement,
   unacknowledgedOf,
 } from "../../../resources/risk/risk.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { createClient } from "../../../rpc/client.ts";
-import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
+import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */

@@ -3,7 +3,7 @@
 /** The output and the exit codes of the commands named `diff`. @module */
 
 import { CommanderError } from "commander";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { usageError } from "../../usage.ts";
 import { hasChanges } from "./change_set.ts";

@@ -2,7 +2,7 @@
 
 /** Prints a plan as text for a terminal, as Markdown for a pull request, or as JSON. @module */
 
-import { visible } from "../../../base/control_characters.ts";
+import { visible } from "../../../lib/base/control_characters.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type Machines, type Note, type PlanSummary, summarize } from "./summary.ts";

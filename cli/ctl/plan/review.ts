@@ -2,12 +2,12 @@
 
 /** The steps that commands with a small change share: plan, show the effects, ask, and apply. @module */
 
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { type Content, draftOf, newMetadata } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { type Content, draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
-import type { Channel } from "../../../rpc/channel.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import { writeOutput } from "../../output_write.ts";
 import {
   checkNotDeclined,

@@ -2,8 +2,8 @@
 
 /** Decides whether the user accepts the risks of a plan. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { clusterOfRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";

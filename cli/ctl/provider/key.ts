@@ -2,8 +2,8 @@
 
 /** Creates the service account keys of infrastructure providers. @module */
 
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { isProviderId, PROVIDER_PREFIX } from "../../../resources/auth/names.ts";
 import { usageError } from "../../usage.ts";
 import { readTtl, withManagement } from "../account/shared.ts";
@@ -27,7 +27,7 @@ export async function runKey(id: string, options: KeyOptions, isNew: boolean): P
   const seconds = readTtl(options.ttl);
   const endpoint = options.advertisedEndpoint?.trim() ?? serverOf(options);
   parseEndpoint(endpoint);
-  const { createResource, findResource } = await import("../../../cosi/typed.ts");
+  const { createResource, findResource } = await import("../../../lib/cosi/typed.ts");
   const { CURRENT_USER_ID, CurrentUser } = await import("../../../resources/auth/current_user.ts");
   const { InfraProvider } = await import("../../../resources/provider/infra_provider.ts");
   const hasAccounts = await withState(options, async (state) => {

@@ -3,10 +3,10 @@
 /** Accepts, rejects, cordons and powers the machines of static (bare-metal) providers. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { createResource, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
@@ -14,7 +14,7 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,12 +2,12 @@
 
 /** `batuta ctl provider delete`. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { sh } from "../../../base/shell.ts";
-import { type Ref, refOf } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findRaw, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findRaw, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ANNOTATION_ABANDONED, LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
@@ -15,7 +15,7 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { requireProvider } from "./status.ts";
 import { readTimeout } from "../usage.ts";
-import { oneLine } from "../../../base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { waitFor } from "../live_view.ts";
 
 interface RemoveOptions extends ConnectOptions, ConfirmOptions {

@@ -2,10 +2,10 @@
 
 /** `batuta ctl provider list` and `status`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { Selection, State } from "../../../cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Selection, State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
@@ -34,7 +34,7 @@ import {
 import { ControllerWait, LABEL_ITEM_TYPE } from "../../../resources/system/controller_wait.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
-import { oneLine, wordsOf } from "../../../base/words.ts";
+import { oneLine, wordsOf } from "../../../lib/base/words.ts";
 import type { Format } from "../output/formats.ts";
 
 type Options = ConnectOptions & { readonly output: Format };

@@ -7,12 +7,12 @@
  */
 
 import { join } from "node:path";
-import { isSameBytes } from "../../../base/bytes.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { isTemplate } from "../../../templates/parse.ts";
+import { isTemplate } from "../../../resources/templates/parse.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { type DocumentDraft, readDocuments } from "../../../resources/text/document.ts";
 import { isStandardInput, readText } from "../../input_file.ts";

@@ -2,11 +2,11 @@
 
 /** Applies resources one by one, for a server or an account that cannot use change sets. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import { TrialService } from "../../../proto/gen/batuta/trial_pb.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { createClient } from "../../../rpc/client.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { applyDraft } from "./apply.ts";
 

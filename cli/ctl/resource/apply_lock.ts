@@ -2,8 +2,8 @@
 
 /** Decides whether `batuta ctl apply` keeps or removes the lock of a cluster. @module */
 
-import { sh } from "../../../base/shell.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD as GUARD,
   ANNOTATION_CLUSTER_LOCKED as LOCKED,

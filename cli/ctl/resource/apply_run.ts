@@ -2,13 +2,13 @@
 
 /** `batuta ctl apply` and `batuta ctl diff`: send the files to the server as one change set. @module */
 
-import { CodedError, codeOf, detailOf } from "../../../base/errors.ts";
+import { CodedError, codeOf, detailOf } from "../../../lib/base/errors.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
-import type { Channel } from "../../../rpc/channel.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import { usageError } from "../../usage.ts";
 import { confirmChanges, confirmDisruption } from "../plan/ask.ts";
 import {

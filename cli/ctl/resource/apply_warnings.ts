@@ -3,7 +3,7 @@
 /** Warnings that `batuta ctl apply` prints before it writes. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { instantMs, type Ref } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { instantMs, type Ref } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import type { Channel } from "../../../rpc/channel.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import {
   checkNotDeclined,
   confirm,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import type { ConfirmOptions } from "../confirm.ts";
 import { editText } from "../editor.ts";
 import { confirmChanges } from "../plan/ask.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { Selection, State, StateEvent } from "../../../cosi/state/state.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { Selection, State, StateEvent } from "../../../lib/cosi/state/state.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { untilInterrupted } from "../signal.ts";
 import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";

@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { Metadata } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { EventType } from "../../../cosi/state/state.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { EventType } from "../../../lib/cosi/state/state.ts";
 import {
   type Column,
   metadataObject,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { newMetadata } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { columnsOf } from "../../../resources/text/columns.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { newMetadata } from "../../../cosi/typed.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import { MachineLabel } from "../../../resources/machine/machine.ts";
 import { createPrinter } from "./output.ts";
 

@@ -7,8 +7,8 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { findNearest } from "../../../base/nearest.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { ResourceDefinitionSpecSchema } from "../../../proto/gen/cosi/meta_pb.ts";
 import { usageError } from "../../usage.ts";
 

@@ -2,8 +2,8 @@
 
 /** `batuta ctl risk list` and `batuta ctl risk acknowledge`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findResource, findResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import {
   clusterOfRisk,

@@ -2,10 +2,10 @@
 
 /** `batuta ctl secret`: sets, reverts, lists and deletes write-only secrets. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import { describeSecret } from "../../../resources/config/config_secret.ts";
-import { type Channel, createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";

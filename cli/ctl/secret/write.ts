@@ -2,8 +2,8 @@
 
 /** Plans, confirms and writes a new value of a secret. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import {
@@ -13,7 +13,7 @@ import {
   secretScopeOf,
 } from "../../../resources/config/config_secret.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
-import { type Channel, createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { checkNotDeclined, confirm, showBeforeQuestion } from "../confirm.ts";
 import { isDisruptive } from "../plan/ask.ts";

@@ -2,9 +2,9 @@
 
 /** Reads the addresses and interfaces that network settings name. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { parseIp } from "../../../lang/ip.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { parseIp } from "../../../lib/lang/ip.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";

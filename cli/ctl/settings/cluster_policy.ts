@@ -3,11 +3,11 @@
 /** The options of `cluster set` that change the Cluster itself, or its ClusterMaintenance. @module */
 
 import { create, equals } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource, newMetadata } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { formatSources, isSameSources } from "../../../resources/cluster/image_sources.ts";

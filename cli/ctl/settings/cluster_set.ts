@@ -2,9 +2,9 @@
 
 /** `batuta ctl cluster set`. @module */
 
-import { ctl } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { selectionOf } from "../../../cosi/typed.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";

@@ -3,14 +3,14 @@
 /** `batuta ctl cluster show`: the settings that `cluster set` changes, on one page. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { targetOf } from "../../../templates/ids.ts";
+import { targetOf } from "../../../resources/templates/ids.ts";
 import { describeChannel } from "../cluster/channel.ts";
 import { describeContract } from "../cluster/contract.ts";
 import { describeDisruptions } from "../cluster/disruptions.ts";

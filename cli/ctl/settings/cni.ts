@@ -3,8 +3,8 @@
 /** Replaces Flannel with another CNI, such as Cilium. @module */
 
 import { existsSync } from "node:fs";
-import type { Metadata } from "../../../cosi/resource.ts";
-import { draftOf } from "../../../cosi/typed.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { draftOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";

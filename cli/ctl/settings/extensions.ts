@@ -2,11 +2,11 @@
 
 /** Adds and removes system extensions, after a check against the image factory. @module */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { ctl } from "../../../base/shell.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import {
   LABEL_CLUSTER,
@@ -20,8 +20,8 @@ import {
   findNearestExtension,
 } from "../../../resources/talos/renamed_extensions.ts";
 import { extensionNames } from "../../../resources/talos/upgrade_rules.ts";
-import { extensionsIdOf, targetOf } from "../../../templates/ids.ts";
-import type { Pairs } from "../../../templates/model.ts";
+import { extensionsIdOf, targetOf } from "../../../resources/templates/ids.ts";
+import type { Pairs } from "../../../resources/templates/model.ts";
 import { readCluster } from "../cluster/list.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { creationOf } from "../plan/review.ts";

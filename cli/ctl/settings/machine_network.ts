@@ -2,9 +2,9 @@
 
 /** Sets the host name, the static IP addresses and the name servers of one machine. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { parseIp, parsePrefix, subnetContains } from "../../../lang/ip.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseIp, parsePrefix, subnetContains } from "../../../lib/lang/ip.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";

@@ -2,7 +2,7 @@
 
 /** `batuta ctl machine set`. @module */
 
-import { ctl } from "../../../base/shell.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { withState } from "../connect.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";

@@ -2,9 +2,9 @@
 
 /** Sets and removes the labels and taints of Kubernetes Nodes, in one patch for each scope. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
-import { sortedMap, type YamlValue } from "../../../lang/yaml/write.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
+import { sortedMap, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { usageError } from "../../usage.ts";
 import { readLabelEdits } from "../labels.ts";

@@ -2,17 +2,17 @@
 
 /** The machines that a `set` command changes, and the patches in which it keeps their settings. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { Metadata, Resource } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import {
   joinDocuments,
   PATCH_LAYOUT,
   writeYaml,
   type YamlValue,
-} from "../../../lang/yaml/write.ts";
+} from "../../../lib/lang/yaml/write.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -24,8 +24,8 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { pick } from "../../../templates/merge.ts";
-import type { Pairs, PatchItem } from "../../../templates/model.ts";
+import { pick } from "../../../resources/templates/merge.ts";
+import type { Pairs, PatchItem } from "../../../resources/templates/model.ts";
 import { resolveMachine } from "../machine/name.ts";
 import { textOfPatch } from "../patch/read.ts";
 import { applyChange, deleteChange } from "../plan/change_set.ts";

@@ -2,9 +2,9 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { create, fromBinary } from "@bufbuild/protobuf";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { newMetadata } from "../../../cosi/typed.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
@@ -15,7 +15,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
-import type { Pairs } from "../../../templates/model.ts";
+import type { Pairs } from "../../../resources/templates/model.ts";
 import { cniChanges } from "./cni.ts";
 import { editExtensions, type List, offeredNames } from "./extensions.ts";
 import { networkChanges, type NetworkOptions } from "./machine_network.ts";

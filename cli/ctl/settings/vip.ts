@@ -2,11 +2,11 @@
 
 /** Gives the control planes a shared virtual IP. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { subnetContains } from "../../../lang/ip.ts";
-import { talosMinor } from "../../../lang/version.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { subnetContains } from "../../../lib/lang/ip.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { chooseInterface, isNone, readAddress } from "./addresses.ts";

@@ -2,8 +2,8 @@
 
 /** `batuta ctl netboot dnsmasq`: prints the configuration of a proxy DHCP server. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { Site, SITE_ID } from "../../../resources/site/site.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -2,10 +2,10 @@
 
 /** `batuta ctl site`: shows and changes the site revisions of clusters. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { draftOf, findResource, findResources, newMetadata } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf, findResource, findResources, newMetadata } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {

@@ -2,8 +2,8 @@
 
 /** Formats the plan and the progress of staged upgrades. @module */
 
-import { oneLine } from "../../../base/words.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import type {
   StagedCluster,
   StagedUpgradeSpec,

@@ -3,9 +3,9 @@
 /** The subcommands of `batuta ctl fleet`. @module */
 
 import { create, toJson } from "@bufbuild/protobuf";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import {
   StagedCluster_State as ClusterState,
   type StagedUpgradeInfo,
@@ -22,7 +22,7 @@ import {
   requireUpToDate,
   splitWaves,
 } from "../../../resources/staged_upgrades/summary.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";

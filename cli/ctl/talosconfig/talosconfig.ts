@@ -5,12 +5,12 @@
 import { existsSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { CodedError } from "../../../base/errors.ts";
-import { parseYaml } from "../../../lang/yaml/parse.ts";
-import { toValue } from "../../../lang/yaml/value.ts";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
+import { toValue } from "../../../lib/lang/yaml/value.ts";
+import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { homeVariable, HOST, inHome } from "../../platform.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 import { mergeTalosconfig, readTalosconfig } from "./talosconfig.ts";
 

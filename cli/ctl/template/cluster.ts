@@ -2,12 +2,12 @@
 
 /** `batuta ctl template status` and `delete`, which need only the name of the cluster. @module */
 
-import { formatError } from "../../../base/errors.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
-import { planDeletion } from "../../../templates/change_set.ts";
-import { readExisting } from "../../../templates/existing.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import { readClusterName } from "../../../templates/load.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import { planDeletion } from "../../../resources/templates/change_set.ts";
+import { readExisting } from "../../../resources/templates/existing.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import { readClusterName } from "../../../resources/templates/load.ts";
 import { usageError } from "../../usage.ts";
 import { followProgress } from "../cluster/progress.ts";
 import { runClusterStatus, type StatusOptions } from "../cluster/status.ts";

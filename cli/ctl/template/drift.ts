@@ -3,10 +3,10 @@
 /** Names the machines of a template that another tool has reconfigured. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Action, ActionSchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

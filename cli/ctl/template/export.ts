@@ -2,21 +2,21 @@
 
 /** `batuta ctl template export`. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
-import { findResources, selectionOf } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
+import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { machineOfPatch, readExisting } from "../../../templates/existing.ts";
-import { type ExportOptions, exportTemplate } from "../../../templates/export.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { machineOfPatch, readExisting } from "../../../resources/templates/existing.ts";
+import { type ExportOptions, exportTemplate } from "../../../resources/templates/export.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { writeOutput } from "../../output_write.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import { formatData } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 

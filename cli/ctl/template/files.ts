@@ -3,11 +3,11 @@
 /** Reads cluster templates from disk, and confines the files that they name. @module */
 
 import { dirname, join, resolve } from "node:path";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { mayHideDefinition } from "../../../lang/sops/detect.ts";
-import { type Fault, faultError, faultsOf } from "../../../templates/faults.ts";
-import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
-import { isTemplate } from "../../../templates/parse.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
+import { type Fault, faultError, faultsOf } from "../../../resources/templates/faults.ts";
+import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
+import { isTemplate } from "../../../resources/templates/parse.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
 import { HOST, isBelow } from "../../platform.ts";
 import { decryptWithUserKeys } from "../../sops.ts";

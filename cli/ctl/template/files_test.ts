@@ -4,9 +4,9 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
-import { formatObjectName, parseManifests } from "../../../lang/yaml/manifests.ts";
+import { formatObjectName, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
-import { CLUSTER, CONTROL_PLANE } from "../../../templates/testing.ts";
+import { CLUSTER, CONTROL_PLANE } from "../../../resources/templates/testing.ts";
 import { findTemplates, loadTemplates } from "./files.ts";
 
 const PATCH = "machine: {sysctls: {a: b}}\n";

@@ -4,11 +4,11 @@
 
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { childEnvironment } from "../../../base/child_environment.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
-import { manifestsOfChart, upgradeOnlyHooks } from "../../../templates/chart_output.ts";
-import type { ChartRequest } from "../../../templates/content.ts";
+import { childEnvironment } from "../../../lib/base/child_environment.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { manifestsOfChart, upgradeOnlyHooks } from "../../../resources/templates/chart_output.ts";
+import type { ChartRequest } from "../../../resources/templates/content.ts";
 
 const TIMEOUT_MS = 5 * 60_000;
 const MAX_ERROR_LENGTH = 1000;

@@ -3,8 +3,8 @@
 /** Combines templates and plain resources into one change set, and gets the server's plan. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { type Ref, refOf } from "../../../cosi/resource.ts";
-import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import {
   type Action,
@@ -18,13 +18,17 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { ConfigSecret, secretScopeOf } from "../../../resources/config/config_secret.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
-import { type ChangeSet, planSync, type SyncOptions } from "../../../templates/change_set.ts";
-import { findChannelVersions } from "../../../templates/channel_versions.ts";
-import { keyOf, readExisting, typeOf } from "../../../templates/existing.ts";
-import type { Location } from "../../../templates/faults.ts";
-import type { RenderedTemplate } from "../../../templates/load.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import {
+  type ChangeSet,
+  planSync,
+  type SyncOptions,
+} from "../../../resources/templates/change_set.ts";
+import { findChannelVersions } from "../../../resources/templates/channel_versions.ts";
+import { keyOf, readExisting, typeOf } from "../../../resources/templates/existing.ts";
+import type { Location } from "../../../resources/templates/faults.ts";
+import type { RenderedTemplate } from "../../../resources/templates/load.ts";
 import { usageError } from "../../usage.ts";
 import { applyChange, planChanges } from "../plan/change_set.ts";
 

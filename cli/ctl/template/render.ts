@@ -6,14 +6,14 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
-import { typeOf } from "../../../templates/existing.ts";
-import { NAME_ANNOTATION } from "../../../templates/ids.ts";
-import type { RenderedResource } from "../../../templates/render.ts";
+import { typeOf } from "../../../resources/templates/existing.ts";
+import { NAME_ANNOTATION } from "../../../resources/templates/ids.ts";
+import type { RenderedResource } from "../../../resources/templates/render.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { findTemplates, loadTemplates, type TemplateOptions } from "./files.ts";
 import { documentOf } from "../resource/output.ts";
-import { parseValues } from "../../../lang/yaml/value.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import { formatData, print } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 

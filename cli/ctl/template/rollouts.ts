@@ -2,10 +2,10 @@
 
 /** Reports the rollouts of the clusters that a sync has written. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { oneLine } from "../../../base/words.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
-import type { ChangeSet } from "../../../templates/change_set.ts";
+import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import { progressFrames, type Server } from "../answers.ts";
 import { firstFrame } from "../live_view.ts";
 

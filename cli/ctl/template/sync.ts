@@ -2,15 +2,15 @@
 
 /** `batuta ctl template diff` and `sync`, and the same for templates in `diff` and `apply`. @module */
 
-import { CodedError, codeOf, detailOf } from "../../../base/errors.ts";
-import { instantMs, type Metadata } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findRaw } from "../../../cosi/typed.ts";
+import { CodedError, codeOf, detailOf } from "../../../lib/base/errors.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findRaw } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
-import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
-import { keyOf } from "../../../templates/existing.ts";
-import { isOfSecret } from "../../../templates/secret_changes.ts";
+import type { ChangeSet, SyncOptions } from "../../../resources/templates/change_set.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
+import { isOfSecret } from "../../../resources/templates/secret_changes.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { waitFor } from "../live_view.ts";

@@ -2,8 +2,8 @@
 
 /** Gets the OIDC ID token of the CI job in which `batuta ctl` runs. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { fetchBuffered } from "../../../base/http_client.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { fetchBuffered } from "../../../lib/base/http_client.ts";
 
 /** GitLab puts the token in a variable that the job names. GitHub has an endpoint for it. */
 export async function readIdToken(audience: string): Promise<string> {

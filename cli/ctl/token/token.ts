@@ -3,8 +3,8 @@
 /** `batuta ctl serviceaccount token`: creates, lists, revokes and exchanges bearer tokens. @module */
 
 import { isBearerToken, tokenIdOf } from "../../../access/signature/bearer.ts";
-import { sh } from "../../../base/shell.ts";
-import { findResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import {
   type IssuedToken,
   type TokenInfo,
@@ -12,7 +12,7 @@ import {
 } from "../../../proto/gen/batuta/token_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { showTime } from "../../../resources/auth/activity.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import type { ListOptions } from "../account/shared.ts";
 import { type ConnectOptions, connectTo, loginOf, withState } from "../connect.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   derived,
   group,
@@ -20,9 +20,9 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { differences } from "../../../talos/config/adoption/compare.ts";
 import { identityOf } from "../../../talos/config/adoption/identity.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";

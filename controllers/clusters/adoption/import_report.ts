@@ -2,8 +2,8 @@
 
 /** Decides whether an imported cluster can be unlocked, and what that would change. @module */
 
-import { type FactsOf, many } from "../../../cosi/inputs.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
+import { type FactsOf, many } from "../../../lib/cosi/inputs.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -9,11 +9,11 @@
  * @module
  */
 
-import { messageOf, type Reason, withContext } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { messageOf, type Reason, withContext } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";

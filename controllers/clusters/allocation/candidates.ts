@@ -7,10 +7,10 @@
  * @module
  */
 
-import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { type LabelQuery, labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { type LabelQuery, labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";

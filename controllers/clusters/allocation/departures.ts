@@ -11,9 +11,9 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import type { Hold } from "../../../resources/maintenance/hold.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -17,8 +17,8 @@ import {
   parent,
   type ReaderOf,
   unread,
-} from "../../../cosi/inputs.ts";
-import { instantMs, type Metadata, type Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

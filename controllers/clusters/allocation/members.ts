@@ -2,7 +2,7 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachine,
   ClusterMachineStatus,

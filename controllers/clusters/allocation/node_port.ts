@@ -3,10 +3,10 @@
 /** Lets controllers write MachineSetNodes without an owner, as a user would. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { codeOf } from "../../../base/errors.ts";
-import type { Metadata, Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { createResource, draftOf, findResource } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { createResource, draftOf, findResource } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 
 type Node = Resource<typeof MachineSetNode>;

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { ANNOTATION_REPLACE, ANNOTATION_REPLACES } from "../../../resources/labels.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";

@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { Archive, ClusterBackupKey, FindArchive } from "../../../backups/archive.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { derived, every, many, one, quiet } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Archive, ClusterBackupKey, FindArchive } from "../../../adapters/backups/archive.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { derived, every, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import {
   EtcdBackupS3Config,

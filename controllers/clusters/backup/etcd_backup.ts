@@ -7,10 +7,10 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { EtcdBackup, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
-import { one, unread } from "../../../cosi/inputs.ts";
+import { one, unread } from "../../../lib/cosi/inputs.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { BACKUP_TARGET, type BackupPorts } from "./backup_target.ts";
 

@@ -2,8 +2,8 @@
 
 /** Generates a cluster's backup encryption key once, when the first backup is requested. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one } from "../../../lib/cosi/inputs.ts";
 import { EtcdBackupEncryption, EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every } from "../../../cosi/inputs.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every } from "../../../lib/cosi/inputs.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   EtcdBackupOverallStatus,
   EtcdBackupStatus,

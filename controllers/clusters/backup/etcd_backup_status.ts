@@ -11,11 +11,11 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   backupIntervalMs,

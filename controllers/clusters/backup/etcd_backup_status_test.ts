@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import type { Archive } from "../../../backups/archive.ts";
-import { systemClock } from "../../../base/clock.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import type { Archive } from "../../../adapters/backups/archive.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   EtcdBackupEncryption,

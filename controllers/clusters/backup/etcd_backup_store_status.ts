@@ -6,8 +6,8 @@
  * @module
  */
 
-import { formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";

@@ -8,8 +8,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   type ActOptions,
   type FactsOf,
@@ -19,9 +19,9 @@ import {
   quiet,
   type ReaderOf,
   unread,
-} from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   EtcdRecoveryAnswerSchema,
   type EtcdRecoverySpec,

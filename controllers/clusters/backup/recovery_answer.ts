@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { BackupHeader } from "../../../backups/format.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { BackupHeader } from "../../../adapters/backups/format.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { EtcdRecoverySpec } from "../../../proto/gen/batuta/recovery_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";

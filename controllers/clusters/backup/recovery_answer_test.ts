@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { answerRequest, type RequestFacts } from "./recovery_answer.ts";

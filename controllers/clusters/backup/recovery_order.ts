@@ -12,7 +12,7 @@
  * @module
  */
 
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { EtcdRecoveryStatusSpec as Run } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { isQuorum } from "../../safety/etcd/quorum.ts";
 import { hasData, isVoting, type ReachableMachine, type SurveyedMachine } from "./survey.ts";

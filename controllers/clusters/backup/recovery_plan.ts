@@ -12,9 +12,9 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import type { Write } from "../../../cosi/plan.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type EtcdRecoveryStatusSpec as Run,
   EtcdRecoveryStatusSpec_Phase as Phase,

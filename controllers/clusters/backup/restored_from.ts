@@ -6,8 +6,8 @@
  * @module
  */
 
-import { named } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { named } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";

@@ -2,7 +2,7 @@
 
 /** Selects the etcd backups that the retention policy allows to delete. @module */
 
-import type { StoredBackup } from "../../../backups/archive.ts";
+import type { StoredBackup } from "../../../adapters/backups/archive.ts";
 
 /** How many backups to keep. Periods without a backup do not count, so a pause deletes nothing. */
 export type Retention = Readonly<Record<"last" | "daily" | "weekly" | "monthly", number>>;

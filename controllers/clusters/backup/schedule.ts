@@ -4,11 +4,11 @@
 
 import { createHash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import type { Archive } from "../../../backups/archive.ts";
-import { type Clock, earliestMs } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { derived, every } from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { Archive } from "../../../adapters/backups/archive.ts";
+import { type Clock, earliestMs } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { derived, every } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";

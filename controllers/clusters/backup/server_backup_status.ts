@@ -11,13 +11,13 @@
  */
 
 import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Archive, FindArchive } from "../../../backups/archive.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, every, type FactsOf, first } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs, writtenMs } from "../../../cosi/resource.ts";
+import type { Archive, FindArchive } from "../../../adapters/backups/archive.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, every, type FactsOf, first } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus, NO_STORE } from "../../../resources/backup/backup_store.ts";
 import {

@@ -2,15 +2,15 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { fakeResource, type SpecInit, startHarness } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import {
   SERVER_BACKUP_ID,
   ServerBackupRequest,
   ServerBackupStatus,
 } from "../../../resources/backup/server_backup.ts";
 import { planServerBackup, serverBackupStatusController } from "./server_backup_status.ts";
-import type { Archive } from "../../../backups/archive.ts";
-import { systemClock } from "../../../base/clock.ts";
+import type { Archive } from "../../../adapters/backups/archive.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import {
   group,
   many,
@@ -16,8 +16,8 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   ClusterMachine,
   ClusterMachineIdentity,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { BMCConfig, InfraMachineBMCConfig } from "../../../resources/provider/bmc_config.ts";
 import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
 import { originLabels } from "../../machines/inventory/provider_labels.ts";

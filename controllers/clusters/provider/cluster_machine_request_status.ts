@@ -11,9 +11,9 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { redactParameters } from "../../../base/redact.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   derived,
   type FactsOf,
@@ -23,9 +23,9 @@ import {
   one,
   parent,
   quiet,
-} from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
   MachineRequestStatusSpec_Stage as RequestStage,

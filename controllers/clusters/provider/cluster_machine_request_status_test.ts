@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { refOf } from "../../../cosi/resource.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
   MachineRequestStatusSpec_Stage as RequestStage,

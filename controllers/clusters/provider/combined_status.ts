@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many, one, unread } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, many, one, unread } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   ANNOTATION_PROVIDER_ORIGIN,
   LABEL_INFRA_PROVIDER_ID,

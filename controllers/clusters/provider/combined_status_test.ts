@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { startHarness } from "../../../cosi/testing.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import {
   InfraProvider,
   InfraProviderCombinedStatus,

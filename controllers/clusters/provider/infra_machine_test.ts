@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -12,7 +12,7 @@
 
 import { create, equals } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -22,9 +22,9 @@ import {
   quiet,
   type ReaderOf,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Desired, PlanMany } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Desired, PlanMany } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineRequestStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -43,7 +43,7 @@ import {
 } from "../../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 
 type RequestSet = Resource<typeof MachineRequestSet>;
 

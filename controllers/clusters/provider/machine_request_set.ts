@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -18,9 +18,9 @@ import {
   parent,
   quiet,
   unread,
-} from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { many } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { many } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
 import {
   ClusterMachineRequestStatus,

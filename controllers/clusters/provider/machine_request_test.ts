@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   LABEL_MACHINE_REQUEST,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one, quiet } from "../../../cosi/inputs.ts";
-import type { PlanMany } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { PlanMany } from "../../../lib/cosi/plan.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   LABEL_INFRA_PROVIDER_ID,

@@ -9,12 +9,17 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { sh } from "../../../base/shell.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { type Content, listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
-import { addressesOf, parseAddressPool, placeInPool } from "../../../lang/address_pool.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import {
+  type Content,
+  listResources,
+  peekResource,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
+import { addressesOf, parseAddressPool, placeInPool } from "../../../lib/lang/address_pool.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -7,9 +7,14 @@
  * @module
  */
 
-import type { Reconciler } from "../../../cosi/engine/reconciler.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { peekResource, putResource, removeResource, type StateView } from "../../../cosi/typed.ts";
+import type { Reconciler } from "../../../lib/cosi/engine/reconciler.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import {
+  peekResource,
+  putResource,
+  removeResource,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";

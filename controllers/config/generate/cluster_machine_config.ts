@@ -2,7 +2,7 @@
 
 /** Stores the generated Talos configuration of every cluster machine. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import type { InstallImageSource } from "../install/install_image.ts";

@@ -10,11 +10,11 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, type FactsOf, many, one, parent, siblings } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { compilePatch } from "../../../lang/yaml/variables.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, type FactsOf, many, one, parent, siblings } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { compilePatch } from "../../../lib/lang/yaml/variables.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { fakeResource, type MetadataInit, startHarness } from "../../../cosi/testing.ts";
+import { fakeResource, type MetadataInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { parseDocument } from "yaml";
-import { messageOf } from "../../../base/reason.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterConfigVersion,

@@ -2,10 +2,10 @@
 
 /** Publishes the desired Talos version and schematic of each cluster machine. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";

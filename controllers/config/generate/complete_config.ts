@@ -2,7 +2,7 @@
 
 /** Inserts write-only secrets into a patched configuration, and validates the result. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";

@@ -3,8 +3,8 @@
 /** The inputs of the generator, and those among them that only a user changes. @module */
 
 import { createHash } from "node:crypto";
-import { derived, type FactsOf, one, parent, quiet, siblings } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { derived, type FactsOf, one, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

@@ -11,10 +11,10 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { type Plan, wait, type Write } from "../../../lib/cosi/plan.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { ConfigOriginSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { awaitsEndpoint, hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,8 +2,8 @@
 
 /** Adds the server's KMS key to a machine configuration. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import {
   encryptedVolumes,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, throws } from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { encryptedVolumes, kmsOnlyMachines } from "../../../talos/config/encryption.ts";

@@ -2,7 +2,7 @@
 
 import { match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";

@@ -9,8 +9,8 @@
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { isSameBytes } from "../../../base/bytes.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { releaseDelayOf } from "../../../resources/release/channel.ts";
 import { type ConfigFacts, hashUserInputs } from "./config_inputs.ts";

@@ -2,11 +2,11 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { createReader } from "../../../cosi/engine/state_reader.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { createReader } from "../../../lib/cosi/engine/state_reader.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

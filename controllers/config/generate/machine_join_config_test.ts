@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { fakeResource, startHarness } from "../../../cosi/testing.ts";
+import { fakeResource, startHarness } from "../../../lib/cosi/testing.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
 import {
   GRPCTunnelConfig,

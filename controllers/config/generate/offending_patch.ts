@@ -2,8 +2,8 @@
 
 /** Finds the config patch that makes the generation of a machine configuration fail. @module */
 
-import { formatError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 
 /**

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { doesNotMatch, equal, match } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
-import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { DISTRIBUTIONS } from "../../../lib/lang/distribution.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { generateMember, textOf } from "./testing_member.ts";

@@ -2,7 +2,7 @@
 
 /** Runs the server's generator on the plan of an adoption. @module */
 
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterConfigVersion,

@@ -3,8 +3,8 @@
 /** The generator's inputs for one member of a cluster. @module */
 
 import { ok } from "node:assert/strict";
-import type { Resource } from "../../../cosi/resource.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   ClusterConfigVersion,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Found } from "../../../cosi/inputs.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
 import type { MachineUpgradeSpec, SystemImage } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 

@@ -2,7 +2,7 @@
 
 /** Builds the schematic of a machine's first installation from that of its boot media. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { rejoinSchematic } from "./rejoin_schematic.ts";
 import { offeredNames, type SchematicPort } from "./schematic_change.ts";
 import { changeSchematic } from "../../../talos/config/schematic_text.ts";

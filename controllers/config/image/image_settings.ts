@@ -8,7 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { derived, many, one, siblings } from "../../../cosi/inputs.ts";
+import { derived, many, one, siblings } from "../../../lib/cosi/inputs.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,

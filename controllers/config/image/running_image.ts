@@ -2,8 +2,8 @@
 
 /** Describes the image that a machine runs, from its cached resources. @module */
 
-import { derived, first, type Found, many, quiet } from "../../../cosi/inputs.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { derived, first, type Found, many, quiet } from "../../../lib/cosi/inputs.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_ARCH, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import {

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters } from "../../../base/redact.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
 import { isSameSchematic } from "./system_image.ts";
 import type { ImageSettings } from "./image_settings.ts";

@@ -11,11 +11,11 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, follow, one, parent, quiet } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, follow, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -35,8 +35,8 @@ import {
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import type { InstallerTemplate } from "../../../lang/distribution.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import type { InstallerTemplate } from "../../../lib/lang/distribution.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { IMAGE_SETTINGS, RUNNING_SCHEMATIC, settingsKey } from "./image_settings.ts";
 import {

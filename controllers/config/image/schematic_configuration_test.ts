@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { fakeResource, type Harness, startHarness } from "../../../cosi/testing.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { fakeResource, type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,7 +2,7 @@
 
 /** Reads which schematics a machine had, and for which settings. @module */
 
-import type { Found } from "../../../cosi/inputs.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
 import type { EarlierSchematic } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 

@@ -7,7 +7,7 @@
  */
 
 import { create, createRegistry } from "@bufbuild/protobuf";
-import { createCelCompiler } from "../../../lang/cel/evaluate.ts";
+import { createCelCompiler } from "../../../lib/lang/cel/evaluate.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
 import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
 import { CEL_ENVIRONMENTS } from "../../../talos/config/validate/cel_environments.ts";

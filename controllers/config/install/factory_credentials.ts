@@ -2,8 +2,8 @@
 
 /** Gives machines the credentials with which they pull the installer from the factory. @module */
 
-import { derived, follow, type Found, type Input } from "../../../cosi/inputs.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
+import { derived, follow, type Found, type Input } from "../../../lib/cosi/inputs.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { factorySecretId, SiteSecret } from "../../../resources/site/site.ts";

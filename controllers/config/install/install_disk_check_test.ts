@@ -2,7 +2,7 @@
 
 import { rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type FactsOf, one } from "../../../cosi/inputs.ts";
+import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";

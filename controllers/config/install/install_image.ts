@@ -2,10 +2,10 @@
 
 /** Builds the reference of the Talos installer image for a machine. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import type { InstallerFields, InstallerTemplate } from "../../../lang/distribution.ts";
-import { installerTemplateOf } from "../../../lang/template/installer.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { InstallerFields, InstallerTemplate } from "../../../lib/lang/distribution.ts";
+import { installerTemplateOf } from "../../../lib/lang/template/installer.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";

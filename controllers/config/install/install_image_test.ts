@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
-import type { InstallerFields } from "../../../lang/distribution.ts";
+import type { InstallerFields } from "../../../lib/lang/distribution.ts";
 import { imageOfMachine, installImage } from "./install_image.ts";
 
 const FIELDS: InstallerFields = {

@@ -14,11 +14,11 @@
 
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { Secret } from "../../../base/redact.ts";
-import { backoffMs, noJitter } from "../../../base/retry.ts";
-import type { Plan, Write } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { backoffMs, noJitter } from "../../../lib/base/retry.ts";
+import type { Plan, Write } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineInstallationSpecSchema } from "../../../proto/gen/batuta/installation_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -34,7 +34,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 
 /** The inputs of an installation, in addition to the ClusterMachine. */
 export interface InstallationFacts {

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { messageOf } from "../../../base/reason.ts";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -7,9 +7,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { checkDisks, chooseInstallDisk, type InstallDiskChoice } from "./install_disk.ts";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";

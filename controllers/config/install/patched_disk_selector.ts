@@ -9,7 +9,7 @@
  * @module
  */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { pick, pickEntries } from "../../../talos/config/validate/checks.ts";
 import { parseConfigText } from "../../../talos/config/config_text.ts";
 import { parseStrategicPatch, type StrategicPart } from "../../../talos/config/patch/patch.ts";

@@ -11,12 +11,12 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, type FactsOf, first, follow, many, one, unread } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, type FactsOf, first, follow, many, one, unread } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

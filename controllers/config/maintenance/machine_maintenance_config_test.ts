@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { startHarness } from "../../../cosi/testing.ts";
-import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
+import { DISTRIBUTIONS } from "../../../lib/lang/distribution.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

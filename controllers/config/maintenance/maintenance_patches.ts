@@ -2,8 +2,8 @@
 
 /** Selects the documents of a machine's config patches that apply in maintenance mode. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { listedSecrets } from "../../../resources/config/config_secret.ts";
 import { ANNOTATION_APPLY_IN_MAINTENANCE, LABEL_DISABLED } from "../../../resources/labels.ts";

@@ -2,8 +2,8 @@
 
 /** Finds clusters that are not ready, lack a backup, can be upgraded or had a revert. @module */
 
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../../proto/gen/omni/specs_pb.ts";

@@ -2,10 +2,10 @@
 
 /** Finds machines that are lost, refused or new. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { instantMs, type Ref, refOf, writtenMs } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { instantMs, type Ref, refOf, writtenMs } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../../proto/gen/talos/machine_pb.ts";

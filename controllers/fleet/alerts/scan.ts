@@ -2,10 +2,10 @@
 
 /** Collects all findings from the state. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";

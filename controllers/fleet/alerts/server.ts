@@ -2,9 +2,9 @@
 
 /** Finds problems that require action, those of git sources and backups, and expiring keys. @module */
 
-import { wordsOf } from "../../../base/words.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   SERVER_BACKUP_ID,
   serverBackupOverdueMs,

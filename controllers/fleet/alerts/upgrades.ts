@@ -2,8 +2,8 @@
 
 /** Finds running and failed upgrades of clusters, and staged upgrades. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   StagedCluster_State as ClusterState,
   type StagedUpgradeSpec,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one, parent } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one, parent } from "../../../lib/cosi/inputs.ts";
 import { showLastActive } from "../../../resources/auth/activity.ts";
 import {
   Identity,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { many, parent } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { many, parent } from "../../../lib/cosi/inputs.ts";
 import { showKeys } from "../../../resources/auth/activity.ts";
 import {
   Identity,

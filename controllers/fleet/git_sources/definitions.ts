@@ -7,16 +7,16 @@
  * @module
  */
 
-import { CodedError, codeOf, detailOf, formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import type { Checkout } from "../../../git/checkout.ts";
-import { fieldOf, isSops, mayHideDefinition } from "../../../lang/sops/detect.ts";
-import type { SopsFile } from "../../../lang/sops/file.ts";
-import { decodeLeniently, decodeText } from "../../../lang/text_encoding.ts";
-import type { YamlNode, YamlText } from "../../../lang/yaml/node.ts";
-import { parseYaml } from "../../../lang/yaml/parse.ts";
+import { CodedError, codeOf, detailOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import type { Checkout } from "../../../adapters/git/checkout.ts";
+import { fieldOf, isSops, mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
+import type { SopsFile } from "../../../lib/lang/sops/file.ts";
+import { decodeLeniently, decodeText } from "../../../lib/lang/text_encoding.ts";
+import type { YamlNode, YamlText } from "../../../lib/lang/yaml/node.ts";
+import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
@@ -27,10 +27,10 @@ import {
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { readDocuments } from "../../../resources/text/document.ts";
-import { keyOf } from "../../../templates/existing.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
-import { isTemplate } from "../../../templates/parse.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
+import { isTemplate } from "../../../resources/templates/parse.ts";
 import {
   type FileSelection,
   findDoubts,
@@ -169,7 +169,7 @@ function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: Yaml
 }
 
 async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
-  const { decryptSops } = await import("../../../lang/sops/decrypt.ts");
+  const { decryptSops } = await import("../../../lib/lang/sops/decrypt.ts");
   const advice = 'give the source that key with "batuta ctl source create --replace --age-key"';
   return await decryptSops(text, { read: () => ageKey, advice });
 }

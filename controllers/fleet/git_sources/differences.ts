@@ -4,17 +4,17 @@
 
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import { fromBinary, type Message } from "@bufbuild/protobuf";
-import type { Reason } from "../../../base/reason.ts";
-import { type Metadata, type Ref, refOf } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Metadata, type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import {
   draftOf,
   hasContent,
   listResources,
   peekResource,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -30,17 +30,17 @@ import {
 import { NotificationSilence } from "../../../resources/notifications/notifications.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import type { Decompress } from "../../../resources/yaml_spec.ts";
-import { planDeletion, planSync } from "../../../templates/change_set.ts";
-import type { TemplateChange } from "../../../templates/template_change.ts";
+import { planDeletion, planSync } from "../../../resources/templates/change_set.ts";
+import type { TemplateChange } from "../../../resources/templates/template_change.ts";
 import {
   type Existing,
   keyOf,
   readExisting,
   type ResourceReader,
-} from "../../../templates/existing.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import type { RenderedTemplate } from "../../../templates/load.ts";
-import { isOfSecret } from "../../../templates/secret_changes.ts";
+} from "../../../resources/templates/existing.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import type { RenderedTemplate } from "../../../resources/templates/load.ts";
+import { isOfSecret } from "../../../resources/templates/secret_changes.ts";
 import type { Definition } from "./definitions.ts";
 import {
   describeManaged,

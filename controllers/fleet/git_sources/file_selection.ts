@@ -8,13 +8,13 @@
  */
 
 import ignore from "ignore";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import type { Checkout } from "../../../git/checkout.ts";
-import { mayHideDefinition } from "../../../lang/sops/detect.ts";
-import { decodeLeniently } from "../../../lang/text_encoding.ts";
-import { keyOf } from "../../../templates/existing.ts";
-import { looksLikeTemplate } from "../../../templates/parse.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import type { Checkout } from "../../../adapters/git/checkout.ts";
+import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
+import { decodeLeniently } from "../../../lib/lang/text_encoding.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
+import { looksLikeTemplate } from "../../../resources/templates/parse.ts";
 import type { Managed } from "./ownership.ts";
 
 /** A directory or file, and patterns as in `.gitignore` that are relative to it. */

@@ -3,14 +3,22 @@
 /** Syncs each git source: after its interval, a change of its inputs, a webhook or a call. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, every, type FactsOf, one, outside, quiet, unread } from "../../../cosi/inputs.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import type { fetchCommit } from "../../../git/fetch.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import {
+  derived,
+  every,
+  type FactsOf,
+  one,
+  outside,
+  quiet,
+  unread,
+} from "../../../lib/cosi/inputs.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import type { fetchCommit } from "../../../adapters/git/fetch.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
@@ -29,7 +37,7 @@ import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { hasChanged } from "../../../resources/rules.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import type { Decompress } from "../../../resources/yaml_spec.ts";
-import type { TemplateChange } from "../../../templates/template_change.ts";
+import type { TemplateChange } from "../../../resources/templates/template_change.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
 import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";

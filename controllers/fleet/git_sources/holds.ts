@@ -9,7 +9,7 @@ import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
-import { keyOf } from "../../../templates/existing.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
 import { type Difference, type Hold, refusalOf } from "./differences.ts";
 import { describeManaged } from "./ownership.ts";
 

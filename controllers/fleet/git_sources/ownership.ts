@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { Ref } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../../resources/labels.ts";
@@ -19,7 +19,7 @@ import {
   managerNameOf,
   managerOf,
 } from "../../../resources/git_sources/managed.ts";
-import { keyOf } from "../../../templates/existing.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
 
 /** A cluster or a single resource, and the file that defines it. */
 export interface Managed {

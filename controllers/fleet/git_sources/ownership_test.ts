@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { openState, type StateCore } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { openState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";

@@ -2,10 +2,10 @@
 
 /** Fetches the definitions of a git source. @module */
 
-import { codeOf, detailOf, formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import type { fetchCommit } from "../../../git/fetch.ts";
-import type { Remote } from "../../../git/remote.ts";
+import { codeOf, detailOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { fetchCommit } from "../../../adapters/git/fetch.ts";
+import type { Remote } from "../../../adapters/git/remote.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { type Definition, readDefinitions, type ReadOptions } from "./definitions.ts";
 import type { FileError } from "./ownership.ts";

@@ -2,11 +2,11 @@
 
 /** Plans the differences of a git source with its account, and applies those without a hold. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
-import type { TemplateChange } from "../../../templates/template_change.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import type { TemplateChange } from "../../../resources/templates/template_change.ts";
 import { type Actor, type ChangePort, MAX_CHANGES } from "../../shared/change_port.ts";
 import type { Difference } from "./differences.ts";
 import { findHolds, type Permission } from "./holds.ts";

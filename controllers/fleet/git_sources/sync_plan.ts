@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import type { Write } from "../../../cosi/plan.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
 import type {
   GitSourceConfig,
   GitSourceStatusSpec,
@@ -21,7 +21,7 @@ import { intervalSecondsOf } from "../../../resources/git_sources/git_source.ts"
 import type { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { hasChanged } from "../../../resources/rules.ts";
-import { keyOf } from "../../../templates/existing.ts";
+import { keyOf } from "../../../resources/templates/existing.ts";
 import type { Difference } from "./differences.ts";
 import { confirmationOf } from "./holds.ts";
 import { describeManaged, type FileError } from "./ownership.ts";

@@ -15,19 +15,19 @@
 
 import { createHash } from "node:crypto";
 import { create, equals, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import {
   draftOf,
   listResources,
   newMetadata,
   peekResource,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import {
   type GitSourceConfig,
   GitUpgradeSettingsSchema,

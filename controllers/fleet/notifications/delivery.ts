@@ -2,10 +2,10 @@
 
 /** Makes the next attempt to deliver a message to a target, and notes the result. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { detailOf, formatError } from "../../../base/errors.ts";
-import { backoffMs } from "../../../base/retry.ts";
-import type { CallOptions } from "../../../cosi/plan.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { detailOf, formatError } from "../../../lib/base/errors.ts";
+import { backoffMs } from "../../../lib/base/retry.ts";
+import type { CallOptions } from "../../../lib/cosi/plan.ts";
 import type {
   NotificationMessageSpec,
   NotificationTargetStatusSpec,

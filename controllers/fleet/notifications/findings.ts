@@ -4,9 +4,9 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { INVISIBLE } from "../../../base/control_characters.ts";
-import { redactParameters } from "../../../base/redact.ts";
-import { oneLine } from "../../../base/words.ts";
+import { INVISIBLE } from "../../../lib/base/control_characters.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import {
   type NotificationAlertSpec,
   NotificationAlertSpecSchema,

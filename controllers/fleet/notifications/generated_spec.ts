@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { printDuration } from "../../../lang/duration.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import {
   type NotificationSettings,
   NotificationTargetConfigSchema,

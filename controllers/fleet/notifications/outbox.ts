@@ -10,16 +10,16 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { newUlid } from "../../../base/ulid.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   decoded,
   listResources,
   putResource,
   removeResource,
   selectionOf,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import {
   NotificationAlertSpecSchema,
   type NotificationMessageSpec,

@@ -2,8 +2,8 @@
 
 /** Decides which findings a target receives. @module */
 
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import type {
   NotificationSettings,
   NotificationSilenceSpec,

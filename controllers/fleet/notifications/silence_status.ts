@@ -2,10 +2,10 @@
 
 /** Publishes whether a silence is active. One that has ended stays, or git would create it again. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { outside } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { outside } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";
 import {
   NotificationSilence,

@@ -9,13 +9,13 @@
 
 import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, type FactsOf, onDemand, one, unread } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, type FactsOf, onDemand, one, unread } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId, valueForCa } from "../../../resources/config/credentials.ts";
 import {

@@ -2,8 +2,8 @@
 
 /** Selects the offered versions of Talos and Kubernetes that are newer than a cluster's. @module */
 
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { parseVersion, talosMinor } from "../../../lang/version.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { parseVersion, talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import type { KubernetesVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { isNewerPatch, isPreRelease } from "../../../resources/release/channel.ts";

@@ -3,8 +3,8 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   ClusterReleaseStatusSpec_State as State,
   ClusterReleaseStatusSpecSchema,

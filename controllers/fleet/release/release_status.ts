@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -19,9 +19,9 @@ import {
   quiet,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { draftOf } from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf } from "../../../lib/cosi/typed.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -2,9 +2,9 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import {
   StagedCluster_State as StagedState,
   StagedUpgradeSpec_Phase as StagedPhase,

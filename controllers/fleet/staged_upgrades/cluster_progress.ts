@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { oneLine } from "../../../base/words.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -8,11 +8,11 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { CallOptions, Plan } from "../../../cosi/plan.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { CallOptions, Plan } from "../../../lib/cosi/plan.ts";
 import {
   StagedCluster_State as State,
   type StagedManifestSyncSpec_Sync as Sync,
@@ -29,8 +29,8 @@ import {
   BOOTSTRAP_INPUTS,
   readBootstrapManifests,
 } from "../../kubernetes/manifests/bootstrap.ts";
-import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import type { ManifestApi } from "../../../adapters/kubernetes/manifests/manifest_api.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import { syncOf } from "./cluster_progress.ts";
 

@@ -10,8 +10,8 @@ import {
   type Resource,
   type ResourceType,
   writtenMs,
-} from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   EtcdBackupStatusSpec_Status as BackupStatus,
   KubernetesHealthCheckStatusSpec_State as CheckState,
@@ -56,7 +56,7 @@ import {
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
 import type { Versions } from "../../../resources/talos/upgrade_path.ts";
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [

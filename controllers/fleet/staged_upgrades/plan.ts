@@ -3,8 +3,8 @@
 /** Plans a staged upgrade: the steps of each cluster, and the waves. Pure. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Reason } from "../../../base/reason.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,
@@ -27,7 +27,7 @@ import {
   watchUpgraded,
 } from "./cluster_progress.ts";
 import { findBlocker, replan } from "./plan.ts";
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 
 const { StagedUpgradeInProgress, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
 

@@ -3,12 +3,12 @@
 /** Selects the clusters of a new staged upgrade, and checks that it may have them. Pure. @module */
 
 import { createHash } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { compareNames } from "../../../base/words.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { compareNames } from "../../../lib/base/words.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import type {
   StagedUpgradeConfigSpec,
   StagedUpgradeSettings,

@@ -13,14 +13,14 @@
  */
 
 import { clone, create, equals } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, type FactsOf, type Found, onDemand, one } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, type FactsOf, type Found, onDemand, one } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

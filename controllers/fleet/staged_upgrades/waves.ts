@@ -2,9 +2,9 @@
 
 /** Divides the clusters of a staged upgrade into the canary and the waves after it. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import type { StagedUpgradeSettings } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 
 /** A selected cluster. */

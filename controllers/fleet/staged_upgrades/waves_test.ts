@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { codeOf } from "../../../base/errors.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { SEED } from "../../../base/testing_seed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
 import { assignWaves } from "./waves.ts";
 

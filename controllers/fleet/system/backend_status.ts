@@ -2,10 +2,10 @@
 
 /** Reports whether the state store accepts writes, and the disks have room. @module */
 
-import { defineCollector } from "../../../cosi/collector.ts";
-import type { Observation } from "../../../cosi/observation.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import type { CallOptions, Plan } from "../../../cosi/plan.ts";
+import { defineCollector } from "../../../lib/cosi/collector.ts";
+import type { Observation } from "../../../lib/cosi/observation.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { CallOptions, Plan } from "../../../lib/cosi/plan.ts";
 import { BackendStatus } from "../../../resources/system/server.ts";
 import { StorageReason } from "../../../resources/reasons/storage.ts";
 

@@ -10,9 +10,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   type FactsOf,
   group,
@@ -22,8 +22,8 @@ import {
   quiet,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import {
   type ClusterAffiliatesSpec_Affiliate as Affiliate,
   ClusterAffiliatesSpec_AffiliateSchema as AffiliateSchema,

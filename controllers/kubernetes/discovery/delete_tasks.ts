@@ -2,8 +2,8 @@
 
 /** Publishes a task for each discovery service entry that still has to be deleted. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { PlanMany } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { PlanMany } from "../../../lib/cosi/plan.ts";
 import {
   ClusterAffiliates,
   DiscoveryAffiliateDeleteTask,

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { SyncOptions } from "../../../kubernetes/manifests/sync.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { type Manifest, objectKey, readManifest } from "../../../lang/yaml/manifests.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { SyncOptions } from "../../../adapters/kubernetes/manifests/sync.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { type Manifest, objectKey, readManifest } from "../../../lib/lang/yaml/manifests.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_CLUSTER,

@@ -3,16 +3,16 @@
 /** Lists, after an upgrade, the bootstrap manifests that differ from the cluster. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type Found, one, outside, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type Found, one, outside, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { ManifestApi } from "../../../adapters/kubernetes/manifests/manifest_api.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_OUT_OF_SYNC, LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
 import { bootstrapManifestStatusController } from "./bootstrap_status.ts";

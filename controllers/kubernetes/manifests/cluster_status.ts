@@ -2,11 +2,11 @@
 
 /** Aggregates the statuses of a cluster's manifest groups into one status. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, many } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import type { KubernetesManifestGroupStatusSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   ClusterKubernetesManifestsStatusSpec_GroupStatus_Phase as GroupPhase,

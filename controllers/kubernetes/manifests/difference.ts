@@ -2,10 +2,10 @@
 
 /** Formats the change of a Kubernetes object as a unified diff. @module */
 
-import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
-import { containsValues, maskValues } from "../../../lang/secret_references.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
-import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import type { ObjectOutcome } from "../../../adapters/kubernetes/manifests/sync.ts";
+import { containsValues, maskValues } from "../../../lib/lang/secret_references.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
+import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 
 /** `apps/v1.Deployment/kube-system/coredns`, as Omni API clients print it. */

@@ -2,10 +2,10 @@
 
 /** Finds Flannel and kube-proxy after a patch has disabled them: Talos deletes no manifests. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { many, type ReaderOf, unread } from "../../../cosi/inputs.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { valueAt } from "../../../kubernetes/objects.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { many, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { valueAt } from "../../../adapters/kubernetes/objects.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";

@@ -9,19 +9,19 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { formatError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
-import type { Release } from "../../../kubernetes/manifests/release.ts";
-import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { ManifestApi } from "../../../adapters/kubernetes/manifests/manifest_api.ts";
+import type { Release } from "../../../adapters/kubernetes/manifests/release.ts";
+import type { ObjectOutcome } from "../../../adapters/kubernetes/manifests/sync.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import {
   createInsertionLimit,
   mapStrings,
   maskValues,
   SECRET_REFERENCE,
-} from "../../../lang/secret_references.ts";
-import { isHook } from "../../../lang/yaml/helm_hooks.ts";
+} from "../../../lib/lang/secret_references.ts";
+import { isHook } from "../../../lib/lang/yaml/helm_hooks.ts";
 import {
   formatObjectName,
   hasKeepPolicy,
@@ -30,7 +30,7 @@ import {
   type Manifest,
   objectKey,
   parseManifests,
-} from "../../../lang/yaml/manifests.ts";
+} from "../../../lib/lang/yaml/manifests.ts";
 import {
   type KubernetesManifestGroupStatusSpec_Item as Item,
   KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema,

@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, doesNotMatch, fail, match } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";

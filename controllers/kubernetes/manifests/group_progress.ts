@@ -3,9 +3,9 @@
 /** Describes the progress of a manifest group without values that a Reader must not see. @module */
 
 import { createHash } from "node:crypto";
-import { sh } from "../../../base/shell.ts";
-import { listedNames } from "../../../base/words.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import type { KubernetesManifestGroupStatusSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { isDryRun, type ManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";

@@ -6,13 +6,13 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { listedNames } from "../../../base/words.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one, outside, parent, quiet, siblings } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one, outside, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";

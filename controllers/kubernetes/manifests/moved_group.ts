@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesManifestGroupStatusSpec_Item as Item } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import {

@@ -2,10 +2,10 @@
 
 /** Stores the Services of each cluster that are annotated for the workload proxy. @module */
 
-import { defineCollector } from "../../../cosi/collector.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
+import { defineCollector } from "../../../lib/cosi/collector.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { ClusterWatches } from "../../../adapters/kubernetes/cluster_watches.ts";
 import { KubernetesServices } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { many, quiet } from "../../../cosi/inputs.ts";
-import type { Desired, PlanMany } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { many, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Desired, PlanMany } from "../../../lib/cosi/plan.ts";
 import { ExposedService, KubernetesServices } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
 import { parseRequestedPorts, type RequestedPort } from "./requested_ports.ts";

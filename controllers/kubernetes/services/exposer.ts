@@ -6,13 +6,13 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { many, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { type Manifest, parseManifests } from "../../../lang/yaml/manifests.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { many, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { type Manifest, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import {

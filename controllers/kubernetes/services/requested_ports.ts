@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
-import type { ServiceSummary } from "../../../kubernetes/observed.ts";
+import type { ServiceSummary } from "../../../adapters/kubernetes/observed.ts";
 
 /** One port of a Service that is to be exposed. */
 export interface RequestedPort {

@@ -3,8 +3,8 @@
 /** Resolves the desired version of each Kubernetes component on a machine. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { type Found, partitioned } from "../../../cosi/inputs.ts";
-import type { Desired } from "../../../cosi/plan.ts";
+import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
+import type { Desired } from "../../../lib/cosi/plan.ts";
 import {
   type ComponentVersions,
   ComponentVersionsSchema,

@@ -2,8 +2,8 @@
 
 /** Creates the ImagePullRequest that pre-pulls the images of a Kubernetes upgrade. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { PlanMany } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { PlanMany } from "../../../lib/cosi/plan.ts";
 import { ImagePullRequest, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one, readInputs } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one, readInputs } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { ImagePullRequest, ImagePullStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";

@@ -12,9 +12,9 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { ObservedCluster } from "../../../kubernetes/cluster_watches.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { ObservedCluster } from "../../../adapters/kubernetes/cluster_watches.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   ClusterMachine,

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { parseVersion } from "../../../lang/version.ts";
+import { parseVersion } from "../../../lib/lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import type { Member } from "./members.ts";

@@ -2,12 +2,12 @@
 
 /** Runs the pre-flight checks of a Kubernetes upgrade, and lists the images to pre-pull. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { listedNames } from "../../../base/words.ts";
-import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { versionOfImage } from "../../../lang/version.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { versionOfImage } from "../../../lib/lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

@@ -9,14 +9,14 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../../base/clock.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one, outside, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one, outside, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { ClusterWatches } from "../../../adapters/kubernetes/cluster_watches.ts";
 import {
   type KubernetesRolloutSpec as Rollout,
   KubernetesRolloutSpec_PreparationSchema as PreparationSchema,

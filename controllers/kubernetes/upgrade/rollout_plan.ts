@@ -13,7 +13,7 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import {
   type KubernetesRolloutSpec as Rollout,
   KubernetesRolloutSpec_ComponentSchema as ComponentSchema,

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, type Found, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, type Found, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

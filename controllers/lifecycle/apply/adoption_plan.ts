@@ -12,9 +12,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Metadata, Resource } from "../../../cosi/resource.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import {
   type ImportCheck,
   ImportCheckSchema,

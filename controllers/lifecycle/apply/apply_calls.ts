@@ -2,8 +2,8 @@
 
 /** The calls that give a machine its configuration: the dry run, the apply and the reboot. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import {

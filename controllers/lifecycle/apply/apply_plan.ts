@@ -17,8 +17,8 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { createHash } from "node:crypto";
-import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { type Plan, wait, type Write } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   type ConfigTrial,
   ConfigTrialSchema,
@@ -28,7 +28,7 @@ import {
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";

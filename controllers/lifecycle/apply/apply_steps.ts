@@ -2,9 +2,9 @@
 
 /** The status writes that permanent changes and try mode share. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { type Wait, wait, type Write } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Wait, wait, type Write } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -43,7 +43,7 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */
   readonly refusal?: Reason | undefined;
   readonly nodeChange?: NodeChange | undefined;
-  /** By `health/condition.ts`. */
+  /** By `safety/health/condition.ts`. */
   readonly isBroken?: boolean;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   derived,
   type FactsOf,
@@ -18,10 +18,10 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   GateState,
   SlotRequest,

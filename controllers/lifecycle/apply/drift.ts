@@ -11,9 +11,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import type { Found } from "../../../cosi/inputs.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
-import { mapStrings } from "../../../lang/secret_references.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
+import { mapStrings } from "../../../lib/lang/secret_references.ts";
 import { ConfigDriftSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type {
   ClusterMachineConfig,

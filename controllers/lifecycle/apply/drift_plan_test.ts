@@ -5,10 +5,10 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { systemClock } from "../../../base/clock.ts";
-import type { Resource, ResourceType, SpecOf } from "../../../cosi/resource.ts";
-import { startHarness } from "../../../cosi/testing.ts";
-import { type Content, newMetadata } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Resource, ResourceType, SpecOf } from "../../../lib/cosi/resource.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
+import { type Content, newMetadata } from "../../../lib/cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -3,7 +3,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { newMetadata } from "../../../cosi/typed.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,

@@ -2,9 +2,9 @@
 
 /** Decides when a new control plane may get its configuration, with which it joins etcd. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type ClusterMachine,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import type { Reason } from "../../../base/reason.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";

@@ -8,9 +8,9 @@
  */
 
 import { timestampDate } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as MemberStage } from "../../../proto/gen/omni/specs_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many, outside, quiet } from "../../../cosi/inputs.ts";
-import type { PlanMany } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, many, outside, quiet } from "../../../lib/cosi/inputs.ts";
+import type { PlanMany } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   ClusterMachineConfigStatus,
   MachineConfigDiff,

@@ -3,8 +3,8 @@
 // A control plane that already holds a rollout slot gets a change that reboots it.
 
 import { strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -2,10 +2,10 @@
 
 /** A fake machine for tests of the controller that applies configurations. @module */
 
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";

@@ -12,9 +12,9 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import { type ConfigTrial, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 

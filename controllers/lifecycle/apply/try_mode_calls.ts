@@ -2,7 +2,7 @@
 
 /** Applies a configuration in try mode. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TrialAction } from "../config_facts.ts";
 import { withNetworkOf } from "../../../talos/config/network_only.ts";

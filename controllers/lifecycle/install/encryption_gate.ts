@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
 import {
   every,
   type FactsOf,
@@ -22,8 +22,8 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";

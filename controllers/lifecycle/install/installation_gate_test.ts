@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { messageOf } from "../../../base/reason.ts";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
-import { testReason } from "../../../cosi/testing_reason.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
+import { testReason } from "../../../lib/cosi/testing_reason.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";

@@ -8,11 +8,11 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters } from "../../../base/redact.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, group, one, outside, parent, readInputs } from "../../../cosi/inputs.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, group, one, outside, parent, readInputs } from "../../../lib/cosi/inputs.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

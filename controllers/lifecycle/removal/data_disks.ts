@@ -2,7 +2,7 @@
 
 /** Identifies the data disks that a removal wipes, whose names may change before the reset. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { DataDisk } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineDisk } from "../../../talos/volumes.ts";
 

@@ -2,9 +2,9 @@
 
 /** Makes the Talos and Kubernetes calls of a machine removal. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -13,7 +13,7 @@ import { setCordoned } from "../../safety/disruption/drain.ts";
 import { locateDataDisks } from "./data_disks.ts";
 import { leaveEtcd } from "./leave_etcd.ts";
 import type { RemovalAction } from "./removal_facts.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import type { FinalCheck } from "../../safety/disruption/final_check.ts";
 
 /** The Talos and Kubernetes calls that a removal needs. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
 import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
 

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import type { TalosApi } from "../../../talos/api.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual, throws } from "node:assert/strict";
-import { CodedError, formatError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import { fakeEtcd, fakeMember, fakeTarget } from "../../safety/etcd/testing.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";

@@ -8,7 +8,7 @@ import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { gatherRemovalFacts } from "./removal_facts.ts";
 import { fakeTarget } from "../../safety/etcd/testing.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

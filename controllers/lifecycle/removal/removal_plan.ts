@@ -16,9 +16,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { sh } from "../../../base/shell.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   type MachineRemoval,
   MachineRemovalSchema,
@@ -44,7 +44,7 @@ import {
   SESSION_MS,
   TAKES_EFFECT_MS,
 } from "../../safety/disruption/timers.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 

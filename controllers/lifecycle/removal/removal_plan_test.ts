@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";

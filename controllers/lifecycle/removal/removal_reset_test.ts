@@ -2,7 +2,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -3,9 +3,9 @@
 /** Situations for tests of the plan of a removal. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { messageOf } from "../../../base/reason.ts";
-import { Secret } from "../../../base/redact.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { group, unread } from "../../../cosi/inputs.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { group, unread } from "../../../lib/cosi/inputs.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";

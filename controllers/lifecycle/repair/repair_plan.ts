@@ -12,10 +12,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import type { Write } from "../../../cosi/plan.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import {
   type ClusterMaintenanceSpec,
   type RepairCase,

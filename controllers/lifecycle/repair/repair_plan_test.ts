@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   ClusterMaintenanceSpecSchema as Schema,
   ClusterRepairStatusSpecSchema,

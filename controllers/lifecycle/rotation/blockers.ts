@@ -10,10 +10,10 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Clock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { Secret } from "../../../base/redact.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { Secret } from "../../../lib/base/redact.ts";
 import {
   type FactsOf,
   group,
@@ -23,9 +23,9 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   ClusterMachine,

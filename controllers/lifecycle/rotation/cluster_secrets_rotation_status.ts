@@ -6,8 +6,8 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one } from "../../../lib/cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {

@@ -2,11 +2,11 @@
 
 /** Reads what the current phase of a rotation's pod restarts needs. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type FactsOf, lookup, one, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type FactsOf, lookup, one, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type PodRestart,

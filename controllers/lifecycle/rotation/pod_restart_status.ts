@@ -11,13 +11,13 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { FactsOf } from "../../../cosi/inputs.ts";
-import { type Plan, type Wait, wait, type Write } from "../../../cosi/plan.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { FactsOf } from "../../../lib/cosi/inputs.ts";
+import { type Plan, type Wait, wait, type Write } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   MachineProbesSchema,

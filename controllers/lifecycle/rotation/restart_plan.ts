@@ -3,8 +3,8 @@
 /** Decides the next step in the restart of one node's system pods. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { PodRestart } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import type { Baseline } from "../../safety/health/gate.ts";

@@ -3,7 +3,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Tree } from "../../../kubernetes/objects.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import type { PodRestart } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { Probe_Result as Result, ProbeSchema } from "../../../proto/gen/batuta/verification_pb.ts";
 import { planRestart, selectRestart } from "./restart_plan.ts";

@@ -10,11 +10,11 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { messageOf, type Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs, type Metadata, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Metadata, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as PodPhase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import {
@@ -58,7 +58,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
-import { validityOf } from "../../../base/clock.ts";
+import { validityOf } from "../../../lib/base/clock.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),

@@ -2,8 +2,8 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { match, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

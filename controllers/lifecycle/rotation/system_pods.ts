@@ -10,7 +10,7 @@ import {
   readPod,
   type Tree,
   valueAt,
-} from "../../../kubernetes/objects.ts";
+} from "../../../adapters/kubernetes/objects.ts";
 import { type PodRestart, PodRestartSchema } from "../../../proto/gen/batuta/rotation_pb.ts";
 
 /** A pod of kube-proxy, the CNI, the cluster's DNS or this server. */

@@ -2,7 +2,7 @@
 
 /** Stands in for the pod restarts in tests whose clusters have no pods. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
 

@@ -2,8 +2,8 @@
 
 /** Parses and validates the Job manifest of a KubernetesHealthCheck. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import type { JobRun } from "../../../kubernetes/jobs.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { JobRun } from "../../../adapters/kubernetes/jobs.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 import { type Tree, treeOf } from "../../../talos/config/schematic_text.ts";
 

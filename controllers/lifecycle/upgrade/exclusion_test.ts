@@ -3,12 +3,12 @@
 // Tests what blocks upgrades and CA rotations, and that they start once the blocker is gone.
 
 import { match, ok, strictEqual } from "node:assert/strict";
-import type { Controller } from "../../../cosi/controller.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { type Harness, type SpecInit, startHarness } from "../../../cosi/testing.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { type Harness, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

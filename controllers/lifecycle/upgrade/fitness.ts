@@ -6,9 +6,9 @@
  * @module
  */
 
-import { listedNames } from "../../../base/words.ts";
-import type { Found } from "../../../cosi/inputs.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { whyNoTalosStep } from "../../../resources/talos/compatibility.ts";

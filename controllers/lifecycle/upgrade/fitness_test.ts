@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { pinsEtcdImage, whyUnfit } from "./fitness.ts";
 

@@ -12,14 +12,14 @@
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { createHash } from "node:crypto";
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, every, type FactsOf, one, parent } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { JobCalls, JobRun } from "../../../kubernetes/jobs.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, every, type FactsOf, one, parent } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { JobCalls, JobRun } from "../../../adapters/kubernetes/jobs.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   KubernetesHealthCheck,

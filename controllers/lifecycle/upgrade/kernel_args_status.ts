@@ -2,11 +2,11 @@
 
 /** Publishes a machine's current and requested kernel arguments, and why they differ. @module */
 
-import { redactParameters } from "../../../base/redact.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, first, many, one } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, first, many, one } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

@@ -2,7 +2,7 @@
 
 /** Publishes the system extensions that users request for each machine. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineExtensions } from "../../../resources/talos/extensions.ts";
 import { REQUESTED_EXTENSIONS } from "../../config/image/image_settings.ts";

@@ -2,8 +2,8 @@
 
 /** Publishes which of the requested system extensions a machine runs. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { one } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { one } from "../../../lib/cosi/inputs.ts";
 import { MachineExtensionsStatusSpec_Item_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineExtensions, MachineExtensionsStatus } from "../../../resources/talos/extensions.ts";

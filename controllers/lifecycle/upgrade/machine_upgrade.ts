@@ -2,9 +2,9 @@
 
 /** Upgrades every cluster machine to its desired Talos version and schematic. @module */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../../proto/gen/talos/machine_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
@@ -16,7 +16,7 @@ import {
   partitioned,
   quiet,
   type ReaderOf,
-} from "../../../cosi/inputs.ts";
+} from "../../../lib/cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {

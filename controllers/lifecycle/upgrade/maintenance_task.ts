@@ -3,12 +3,20 @@
 /** Installs or upgrades Talos on machines that are in no cluster, as users request. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters, Secret } from "../../../base/redact.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, every, type FactsOf, first, one, outside, quiet } from "../../../cosi/inputs.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters, Secret } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import {
+  derived,
+  every,
+  type FactsOf,
+  first,
+  one,
+  outside,
+  quiet,
+} from "../../../lib/cosi/inputs.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

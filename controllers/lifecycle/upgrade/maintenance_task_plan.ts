@@ -11,9 +11,9 @@
 
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Found } from "../../../cosi/inputs.ts";
-import type { Write } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   MaintenanceTaskStatusSpec_Step as Step,
   type MaintenanceTaskStatusSpecSchema,

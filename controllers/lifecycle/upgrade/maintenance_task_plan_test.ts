@@ -3,7 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual } from "node:assert/strict";
-import { newMetadata } from "../../../cosi/typed.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import {
   MaintenanceTask,

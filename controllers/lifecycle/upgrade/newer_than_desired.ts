@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isLowerVersion } from "../../../lang/version.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
 import type { Image } from "../../config/image/system_image.ts";
 
 /** The failure message for such a machine. It never advises a retry, which would downgrade. */

@@ -2,16 +2,16 @@
 
 /** Publishes the progress of a cluster's Talos upgrade, and why it waits or has failed. @module */
 
-import { type Reason, SEVERITIES } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { type Reason, SEVERITIES } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { every, type FactsOf, many, one } from "../../../cosi/inputs.ts";
+import { every, type FactsOf, many, one } from "../../../lib/cosi/inputs.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";

@@ -8,11 +8,11 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters } from "../../../base/redact.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { isOlderRelease, parseRelease } from "../../../lang/version.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { isOlderRelease, parseRelease } from "../../../lib/lang/version.ts";
 import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { etcdDowngradeFor } from "../../../resources/talos/compatibility.ts";
 import type { TalosTarget } from "../../../talos/target.ts";

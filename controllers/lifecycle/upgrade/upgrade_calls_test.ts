@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
 import {
   MachineUpgradeSpec_Step as Step,
   MachineUpgradeSpecSchema,

@@ -3,8 +3,8 @@
 /** The input and decision types of a machine's Talos upgrade. @module */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
   MachineUpgradeSpec,
   MachineUpgradeSpecSchema,

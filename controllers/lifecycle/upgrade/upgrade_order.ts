@@ -11,8 +11,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,

@@ -12,10 +12,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import type { Write } from "../../../cosi/plan.ts";
-import { EngineReason } from "../../../cosi/reasons.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type MachineUpgradeSpec,

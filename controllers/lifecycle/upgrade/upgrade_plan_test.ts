@@ -3,8 +3,8 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { messageOf } from "../../../base/reason.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import {

@@ -2,7 +2,7 @@
 
 /** The reason code of a machine's upgrade, derived from its record. @module */
 
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type MachineUpgradeSpec,
   MachineUpgradeSpec_Standing as UpgradeState,

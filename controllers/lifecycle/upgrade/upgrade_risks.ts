@@ -2,8 +2,14 @@
 
 /** Runs the risk checks of a machine's next installation or upgrade. @module */
 
-import { type FactsOf, parent, quiet, type ReaderOf, readInputs } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import {
+  type FactsOf,
+  parent,
+  quiet,
+  type ReaderOf,
+  readInputs,
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -7,12 +7,12 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { messageOf, type Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, type FactsOf, first, many, one, quiet } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, type FactsOf, first, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { disruptionBudgetOf } from "../../../resources/cluster/disruption_budget.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterDiskKey } from "../../../resources/encryption/kms.ts";
 import { ANNOTATION_CLUSTER_DETACH } from "../../../resources/labels.ts";

@@ -2,7 +2,7 @@
 
 /** Reads the labels that a machine reports, such as those in its image. @module */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 
 /** The Talos META key under which clients store machine labels. */

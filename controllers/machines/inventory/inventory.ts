@@ -8,10 +8,10 @@
  */
 
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
-import { redactParameters } from "../../../base/redact.ts";
-import { type FactsOf, many } from "../../../cosi/inputs.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
-import { formatIp } from "../../../lang/ip.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type FactsOf, many } from "../../../lib/cosi/inputs.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
+import { formatIp } from "../../../lib/lang/ip.ts";
 import type { NetIPPrefix } from "../../../proto/gen/talos/common_pb.ts";
 import type { MachineStatusSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import {

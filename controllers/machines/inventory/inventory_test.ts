@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
-import { formatIp } from "../../../lang/ip.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { formatIp } from "../../../lib/lang/ip.ts";
 import { NethelpersLinkType } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import {
   TalosAddressStatus,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_ARCH,

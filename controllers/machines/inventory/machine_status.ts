@@ -7,10 +7,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, expected, type FactsOf, group, one, quiet } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, expected, type FactsOf, group, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import type { Resource } from "../../../cosi/resource.ts";
-import { startHarness } from "../../../cosi/testing.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import { LABEL_CACHED_MACHINE, LABEL_INVALID_STATE } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";

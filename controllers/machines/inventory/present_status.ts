@@ -10,7 +10,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { derived, type Found, group, one, quiet } from "../../../cosi/inputs.ts";
+import { derived, type Found, group, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
 

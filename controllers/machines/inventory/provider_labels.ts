@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import type { Found } from "../../../cosi/inputs.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import {
   InfraMachineStatusSpec_MachinePowerState as Reported,
   MachineStatusSpec_PowerState as Power,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { derived, one } from "../../../cosi/inputs.ts";
+import { derived, one } from "../../../lib/cosi/inputs.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../../proto/gen/omni/specs_pb.ts";
 import { NodeUniqueToken, NodeUniqueTokenStatus } from "../../../resources/link/link.ts";
 import { BOOT } from "../../shared/talos_target.ts";

@@ -8,9 +8,9 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { PeerConfig, PeerTable } from "../../../link/peers.ts";
 import { hasRevokedKey, Link, LinkStatus } from "../../../resources/link/link.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource, startHarness } from "../../../cosi/testing.ts";
+import { fakeResource, startHarness } from "../../../lib/cosi/testing.ts";
 import type { PeerConfig, PeerTable } from "../../../link/peers.ts";
 import { Link, LinkStatus } from "../../../resources/link/link.ts";
 import { linkPeerController, planLinkPeer } from "./link_peer.ts";

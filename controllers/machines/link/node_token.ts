@@ -9,10 +9,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, first, many, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, first, many, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   LABEL_CACHED_MACHINE,
@@ -24,7 +24,7 @@ import { TalosVersion } from "../../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { fingerprintOf, physicalMacAddresses } from "./hardware.ts";
 
 const INPUTS = {

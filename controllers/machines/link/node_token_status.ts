@@ -7,10 +7,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, type FactsOf, one } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, type FactsOf, one } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { NodeUniqueTokenStatusSpec_State } from "../../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN } from "../../../resources/labels.ts";
 import { Link, NodeUniqueToken, NodeUniqueTokenStatus } from "../../../resources/link/link.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource, startHarness } from "../../../cosi/testing.ts";
+import { fakeResource, startHarness } from "../../../lib/cosi/testing.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,

@@ -7,10 +7,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one, unread } from "../../../cosi/inputs.ts";
-import { type Plan, wait } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one, unread } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { LinkStatus } from "../../../resources/link/link.ts";

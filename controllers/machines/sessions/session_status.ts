@@ -2,11 +2,11 @@
 
 /** Publishes the connection state of each Talos API session as a TalosSessionStatus. @module */
 
-import { defineCollector } from "../../../cosi/collector.ts";
-import type { Observation } from "../../../cosi/observation.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { one } from "../../../cosi/inputs.ts";
-import type { CallOptions, Plan } from "../../../cosi/plan.ts";
+import { defineCollector } from "../../../lib/cosi/collector.ts";
+import type { Observation } from "../../../lib/cosi/observation.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { one } from "../../../lib/cosi/inputs.ts";
+import type { CallOptions, Plan } from "../../../lib/cosi/plan.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { TalosSession, TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 

@@ -2,8 +2,8 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { strictEqual } from "node:assert/strict";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { newMetadata } from "../../../cosi/typed.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import { Link, LinkStatus } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { planTalosSession } from "./session.ts";

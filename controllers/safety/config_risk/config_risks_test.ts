@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { KMS_ENDPOINT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
+import { KMS_ENDPOINT, SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
 import { summarizeRedacted } from "./summary.ts";
 import { assumedVolumesOf } from "./volume_record.ts";

@@ -2,8 +2,8 @@
 
 /** The risk of undoing a change that another tool has made to a machine's configuration. @module */
 
-import { listedNames } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ConfigDrift, ConfigOrigin } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
-import { subnetContains } from "../../../lang/ip.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
+import { subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk/risk.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { findNearest } from "../../../base/nearest.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
 import { isHidden } from "./fields.ts";
 
 /** A problem of one value. */

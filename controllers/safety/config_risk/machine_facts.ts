@@ -5,8 +5,8 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { applyPatch, parsePatch, reversePatch } from "diff";
-import { isSameBytes } from "../../../base/bytes.ts";
-import type { Reason } from "../../../base/reason.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type Found,
   group,
@@ -20,9 +20,9 @@ import {
   readInputs,
   type TypesOf,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -8,7 +8,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { canonicalAddress, parseIp, subnetContains } from "../../../lang/ip.ts";
+import { canonicalAddress, parseIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk/risk.ts";

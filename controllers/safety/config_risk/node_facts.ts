@@ -2,7 +2,7 @@
 
 /** Reads what the risk check must know about a machine's Node and addresses. @module */
 
-import { type Labelled, lookup, type ReaderOf } from "../../../cosi/inputs.ts";
+import { type Labelled, lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { versionOfImage } from "../../../lang/version.ts";
+import { versionOfImage } from "../../../lib/lang/version.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import type { Risk } from "../risk/risk.ts";

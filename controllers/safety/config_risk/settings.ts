@@ -3,7 +3,7 @@
 /** Finds changes to settings on which the objects and pods of a running cluster depend. @module */
 
 import { createHash } from "node:crypto";
-import { subnetContains } from "../../../lang/ip.ts";
+import { subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk/risk.ts";

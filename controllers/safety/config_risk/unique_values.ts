@@ -2,9 +2,9 @@
 
 /** Finds the addresses and IDs that a machine would share with another member. @module */
 
-import type { Labelled } from "../../../cosi/inputs.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
+import type { Labelled } from "../../../lib/cosi/inputs.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { canonicalAddress, subnetContains } from "../../../lib/lang/ip.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { createReader } from "../../../cosi/engine/state_reader.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { createReader } from "../../../lib/cosi/engine/state_reader.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";

@@ -3,8 +3,8 @@
 /** Finds values that Talos accepts, and then ignores or fails on. @module */
 
 import { posix } from "node:path";
-import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
-import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
+import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
+import { canonicalAddress, subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RAISE_CONTRACT } from "../../../talos/config/convert/advice.ts";
 import { MOVES } from "../../../talos/config/convert/moves.ts";

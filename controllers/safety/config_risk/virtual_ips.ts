@@ -2,7 +2,7 @@
 
 /** Finds the VIPs that Talos accepts and never announces, because their link does not exist. @module */
 
-import { type Labelled, lookup, type ReaderOf } from "../../../cosi/inputs.ts";
+import { type Labelled, lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { TalosLinkStatus } from "../../../resources/talos_cache/network.ts";

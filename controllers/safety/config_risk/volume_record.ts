@@ -8,7 +8,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { type MachineVolume, MachineVolumeSchema } from "../../../proto/gen/batuta/risk_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { SYSTEM_VOLUMES } from "../../../talos/config/encryption.ts";

@@ -14,7 +14,7 @@ import {
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
 import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
-import { startHarness } from "../../../cosi/testing.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { decideGrants } from "./budget_plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
@@ -23,11 +23,11 @@ import {
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { readInputs } from "../../../cosi/inputs.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
 
 const LABEL = "nodeLabels: {a: b}";
 const UDEV = "udev: {rules: [a]}";

@@ -2,8 +2,8 @@
 
 /** Reads what a cluster's disruption budget depends on. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf } from "../../../base/errors.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import {
   every,
   type FactsOf,
@@ -15,9 +15,9 @@ import {
   quiet,
   type ReaderOf,
   unread,
-} from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import {
   DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,
@@ -67,7 +67,7 @@ import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "./holds.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 
 /** The external dependencies of the budget. */
 export interface BudgetPorts {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { readInputs } from "../../../cosi/inputs.ts";
-import { readNode } from "../../../kubernetes/objects.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import { readNode } from "../../../adapters/kubernetes/objects.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -41,7 +41,7 @@ import {
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
 import { createWorld, type World } from "./testing_world.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 
 const LEAVING = { phase: "tearingDown" } as const;
 const DOWN = { [ANNOTATION_NOT_READY_REASON]: "", [ANNOTATION_WAS_READY]: "" };

@@ -3,7 +3,7 @@
 // What a machine may do once it has a grant, and what the budget remembers between decisions.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,

@@ -14,8 +14,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterDisruptionsSpec,
   ClusterDisruptionsSpecSchema,

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -17,7 +17,7 @@ import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { decideGrants } from "./budget_plan.ts";
 import { runObjectChecks } from "./object_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { SUSPECT_MS } from "./timers.ts";
 
 /** The interval at which a waiting machine is reconsidered, and a failed check repeated, in ms. */

@@ -15,20 +15,20 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import {
   asText,
   isEvictedByDrain,
   type KubernetesPod,
   readPod,
   valueAt,
-} from "../../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+} from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { REPLACEMENT_MS } from "./timers.ts";

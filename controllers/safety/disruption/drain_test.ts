@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { Secret } from "../../../base/redact.ts";
-import { type KubernetesPod, readPod, type Tree } from "../../../kubernetes/objects.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { type KubernetesPod, readPod, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import { type Drain, type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { NOTHING_TO_DRAIN } from "./testing.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 const NODE = {
   name: "n",

@@ -13,7 +13,7 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   group,
   type Labelled,
@@ -22,7 +22,7 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
+} from "../../../lib/cosi/inputs.ts";
 import {
   ClusterMachine,
   ClusterMachineIdentity,
@@ -38,7 +38,7 @@ import {
   type Operation,
   type Refusals,
 } from "./guards.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { listUnavailable } from "../etcd/mutex.ts";
 import { findQuorumRisk } from "../etcd/quorum.ts";
 import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../health/condition.ts";
@@ -46,10 +46,10 @@ import { listConnected, type SurveyPort, trySurveyEtcd } from "../etcd/survey.ts
 import type { HealthPorts } from "../health/gate.ts";
 import { findDisruptionWait, listActiveSlots } from "./tickets.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { checkDataSurvives } from "./object_checks.ts";
 import { findBudgetRefusal } from "./budget_plan.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";

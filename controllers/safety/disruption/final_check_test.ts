@@ -10,7 +10,7 @@ import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta
 import { createWorld, type World } from "./testing_world.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { type FinalCheck, runFinalCheck } from "./final_check.ts";
-import type { SpecInit } from "../../../cosi/testing.ts";
+import type { SpecInit } from "../../../lib/cosi/testing.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
@@ -30,7 +30,7 @@ import { markUnavailable } from "../etcd/mutex.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { liveStatus } from "../health/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import {
   ClusterMachine,
@@ -40,7 +40,7 @@ import {
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { writtenMs } from "../../../cosi/resource.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Cleared } from "../../../talos/target.ts";
 

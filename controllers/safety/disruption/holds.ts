@@ -5,7 +5,7 @@
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
-import { type Labelled, one, parent, type ReaderOf, readInputs } from "../../../cosi/inputs.ts";
+import { type Labelled, one, parent, type ReaderOf, readInputs } from "../../../lib/cosi/inputs.ts";
 import {
   findMachineHold,
   findRepairHold,

@@ -8,11 +8,11 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { redactParameters } from "../../../base/redact.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -25,8 +25,8 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
@@ -64,7 +64,7 @@ import { AWAY_MS } from "./timers.ts";
 import { CONDITION_INPUTS, readConditionEvidence } from "../health/condition.ts";
 import { HOLD_INPUTS, readHolds } from "./holds.ts";
 import { HAS_HEALTH_CHECKS } from "./policy.ts";
-import { BlockedError } from "../../../cosi/plan.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { findMachineNode, readCordon } from "./machine_node.ts";
 import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";
 import type { Changes, ProcedureAction } from "./procedure_facts.ts";

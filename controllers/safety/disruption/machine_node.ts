@@ -3,7 +3,7 @@
 /** Finds the Kubernetes node of a machine, and whether its drain still holds. @module */
 
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -11,13 +11,13 @@ import {
   ClusterMachine,
   ClusterMachineIdentity,
 } from "../../../resources/cluster/cluster_machine.ts";
-import type { Labelled, TypesOf } from "../../../cosi/inputs.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Labelled, TypesOf } from "../../../lib/cosi/inputs.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import type { DrainPort, NodeReference } from "./drain.ts";
-import type { Reader } from "../../../cosi/reader.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
 import type { Condition } from "../health/condition.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { readNode } from "../../../kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { readNode } from "../../../adapters/kubernetes/objects.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {

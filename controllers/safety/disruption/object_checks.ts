@@ -7,13 +7,13 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { listedNames, oneLine } from "../../../base/words.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { asText, asTree, readLabels, type Tree } from "../../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { asText, asTree, readLabels, type Tree } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import {
   HEALTH_CHECK_PRESETS,
   type ObjectCheck,

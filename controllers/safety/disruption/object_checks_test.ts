@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { caseCount, SEED } from "../../../base/testing_seed.ts";
-import type { Tree } from "../../../kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { caseCount, SEED } from "../../../lib/base/testing_seed.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { pathOfCheck } from "../../../resources/cluster/health_check_presets.ts";
 import {
   checkDataSurvives,

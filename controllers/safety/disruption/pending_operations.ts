@@ -7,8 +7,8 @@
  * @module
  */
 
-import { derived, type FactsOf, one, parent, quiet } from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { derived, type FactsOf, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,

@@ -2,7 +2,7 @@
 
 /** Reads from the state how a cluster's machines are taken down. @module */
 
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -13,7 +13,7 @@ import {
 } from "../../../resources/cluster/disruption_budget.ts";
 import { type Settings, settingsOf } from "../../../resources/cluster/settings.ts";
 import { readMachineSettings } from "../../shared/machine_settings.ts";
-import { derived, parent, quiet, siblings } from "../../../cosi/inputs.ts";
+import { derived, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 
 /** The settings that decide how a machine is taken down, with the server's defaults. */

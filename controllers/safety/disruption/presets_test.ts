@@ -6,9 +6,9 @@
 // - CloudNativePG: api/v1/cluster_types.go and pkg/reconciler/hibernation/status.go
 
 import { match } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
-import type { Tree } from "../../../kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { checkDataSurvives, runObjectChecks } from "./object_checks.ts";
 
 /** The objects by the end of their API path. The first match wins. */

@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,

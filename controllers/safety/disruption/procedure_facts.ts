@@ -2,7 +2,7 @@
 
 /** The inputs and decisions of the procedure that takes a machine down. @module */
 
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import type {
   ClusterDisruptionsSpec,
   MachineDisruptionSpec,

@@ -12,9 +12,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { sh } from "../../../base/shell.ts";
-import type { Plan, Write } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Plan, Write } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,

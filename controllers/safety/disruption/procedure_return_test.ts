@@ -3,7 +3,7 @@
 // The steps after a drain: a requested reboot, and the return of the node into service.
 
 import { match, ok, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,

@@ -2,12 +2,12 @@
 
 /** The disruption controllers, for tests of the operations that wait for them. @module */
 
-import type { Controller } from "../../../cosi/controller.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
 import { clusterDisruptionsController } from "./cluster_disruptions.ts";
 import type { DrainPort } from "./drain.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
 import type { FinalCheck } from "./final_check.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { clear } from "./guards.ts";
 
 /** Kubernetes calls for a cluster without nodes. */

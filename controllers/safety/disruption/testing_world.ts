@@ -4,8 +4,8 @@
 
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import type { ListOptions, Reader } from "../../../cosi/reader.ts";
-import { readNode } from "../../../kubernetes/objects.ts";
+import type { ListOptions, Reader } from "../../../lib/cosi/reader.ts";
+import { readNode } from "../../../adapters/kubernetes/objects.ts";
 import {
   ClusterMachine,
   ClusterMachineIdentity,
@@ -17,9 +17,9 @@ import {
   ClusterDisruptions,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import type { Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS, liveStatus } from "../health/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
@@ -34,7 +34,7 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });

@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import type { Reader } from "../../../cosi/reader.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
 import {
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,

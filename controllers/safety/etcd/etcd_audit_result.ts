@@ -6,8 +6,8 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import { EtcdAuditResult, EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import { ANNOTATION_ETCD_STRAYS, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { describeOrphanedMembers } from "./audit_plan.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachineIdentity,
   ClusterMachineStatus,

@@ -13,7 +13,7 @@
  * @module
  */
 
-import { createKeyedLock, type KeyedLock } from "../../../base/keyed_lock.ts";
+import { createKeyedLock, type KeyedLock } from "../../../lib/base/keyed_lock.ts";
 
 /** The lock of each server, keyed by the Talos adapter that all its controllers share. */
 const LOCKS = new WeakMap<object, KeyedLock<string>>();

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 
 /**
  * A wait that protects etcd requires action after this time. It is longer than a slow machine takes

@@ -2,7 +2,7 @@
 
 /** Decides whether etcd can spare a member. Learners have no vote. @module */
 
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { memberName, type Survey } from "./survey.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";

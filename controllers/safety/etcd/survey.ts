@@ -6,12 +6,12 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { findTarget, type OTHER_TARGETS } from "../../shared/talos_target.ts";
-import type { Identified, ReaderOf } from "../../../cosi/inputs.ts";
+import type { Identified, ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 
 /** The read-only etcd calls. */

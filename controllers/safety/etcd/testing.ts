@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 

@@ -10,8 +10,8 @@
  * @module
  */
 
-import type { KubernetesHealth } from "../../../kubernetes/api.ts";
-import type { NodeEvidence } from "../../../kubernetes/node_evidence.ts";
+import type { KubernetesHealth } from "../../../adapters/kubernetes/api.ts";
+import type { NodeEvidence } from "../../../adapters/kubernetes/node_evidence.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { MachineComponents, StaticPod } from "../../../talos/components.ts";

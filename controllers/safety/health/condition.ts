@@ -19,7 +19,7 @@ import {
   quiet,
   type ReaderOf,
   readInputs,
-} from "../../../cosi/inputs.ts";
+} from "../../../lib/cosi/inputs.ts";
 import {
   ClusterMachineIdentity,
   ClusterMachineStatus,
@@ -32,9 +32,9 @@ import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import type { EvidencePorts } from "./evidence.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { instantMs, type Resource, type SpecOf, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, type Resource, type SpecOf, writtenMs } from "../../../lib/cosi/resource.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

@@ -2,9 +2,9 @@
 
 /** Collects the evidence about one machine from its Talos API and its cluster. @module */
 
-import { formatError } from "../../../base/errors.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { refOf } from "../../../cosi/resource.ts";
-import { startHarness } from "../../../cosi/testing.ts";
-import { decoded, listResources, peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
+import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createHealthGate, type HealthReader } from "./gate.ts";

@@ -12,7 +12,7 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 import {
   group,
   one,
@@ -21,7 +21,7 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
+} from "../../../lib/cosi/inputs.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import type { NodeEvidence } from "../../../kubernetes/node_evidence.ts";
+import type { NodeEvidence } from "../../../adapters/kubernetes/node_evidence.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import type { MachineComponents, StaticPod } from "../../../talos/components.ts";

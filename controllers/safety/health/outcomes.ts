@@ -12,8 +12,8 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import type { NodePod, NodeWorkloads } from "../../../kubernetes/node_workloads.ts";
-import { asTree, valueAt } from "../../../kubernetes/objects.ts";
+import type { NodePod, NodeWorkloads } from "../../../adapters/kubernetes/node_workloads.ts";
+import { asTree, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import {
   type OutcomeBaseline,
   OutcomeBaselineSchema,

@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { messageOf } from "../../../base/reason.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";

@@ -5,14 +5,14 @@
 import type { TalosApi } from "../../../talos/api.ts";
 import type { MachineComponents } from "../../../talos/components.ts";
 import type { EvidencePorts } from "./evidence.ts";
-import type { Harness } from "../../../cosi/testing.ts";
+import type { Harness } from "../../../lib/cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import { create } from "@bufbuild/protobuf";
 

@@ -8,8 +8,8 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { every, first, group, one, quiet, readInputs, unread } from "../../../cosi/inputs.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { every, first, group, one, quiet, readInputs, unread } from "../../../lib/cosi/inputs.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { AppliedPatchesSpec, PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachineConfigStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";

@@ -9,8 +9,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type AutoRevert,

@@ -3,12 +3,12 @@
 /** Reverts the config patch that has broken a machine, in clusters that ask for it. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, lookup, many, one, quiet } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { draftOf } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, lookup, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf } from "../../../lib/cosi/typed.ts";
 import { AutoRevert_State as State } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -33,7 +33,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isAs, revertOf } from "../../shared/revert.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../../shared/change_port.ts";
 import { machineLockOf } from "../rollout/slot_state.ts";
 import { planAutoRevert, type RevertAction } from "./auto_revert_plan.ts";

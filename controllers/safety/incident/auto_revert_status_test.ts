@@ -2,8 +2,8 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import { fakeResource, type SpecInit, startHarness } from "../../../cosi/testing.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { fakeResource, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import {
   ApplyChangesReplySchema,
   ChangePlanSchema,

@@ -2,8 +2,8 @@
 
 /** Reads the end of a failing component's log from a machine, without secrets. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { maskValues } from "../../../lang/secret_references.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { maskValues } from "../../../lib/lang/secret_references.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { secretsOfConfig } from "../../../talos/config/redact.ts";
 import type { LogCalls } from "../../../talos/logs.ts";

@@ -2,10 +2,10 @@
 
 /** Gives a machine its earlier patches back when a change has failed on it (`rollback_plan.ts`). @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   group,
   lookup,
@@ -15,9 +15,9 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

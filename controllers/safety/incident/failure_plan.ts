@@ -10,8 +10,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource, SpecOf } from "../../../cosi/resource.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";

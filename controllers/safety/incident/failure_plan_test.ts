@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";

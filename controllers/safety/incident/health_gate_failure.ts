@@ -8,9 +8,9 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many, one, parent, quiet } from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, many, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

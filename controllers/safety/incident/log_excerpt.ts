@@ -3,8 +3,8 @@
 /** Selects the lines of a component's log that explain its failure, and makes them safe to show. @module */
 
 import { stripVTControlCharacters } from "node:util";
-import { INVISIBLE } from "../../../base/control_characters.ts";
-import { REDACTED } from "../../../base/redact.ts";
+import { INVISIBLE } from "../../../lib/base/control_characters.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
 
 /** A few lines of a log, and the error in them. */
 export interface Excerpt {

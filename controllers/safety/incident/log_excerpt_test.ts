@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert/strict";
-import { INVISIBLE } from "../../../base/control_characters.ts";
-import { SEED } from "../../../base/testing_seed.ts";
-import { maskValues } from "../../../lang/secret_references.ts";
+import { INVISIBLE } from "../../../lib/base/control_characters.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
+import { maskValues } from "../../../lib/lang/secret_references.ts";
 import { secretsOfConfig } from "../../../talos/config/redact.ts";
 import { excerptOf } from "./log_excerpt.ts";
 

@@ -10,10 +10,10 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { lookup, one, quiet } from "../../../cosi/inputs.ts";
-import { instantMs, type SpecOf } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { lookup, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type SpecOf } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";

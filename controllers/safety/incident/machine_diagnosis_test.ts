@@ -3,7 +3,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { NodePod, NodeWorkloads } from "../../../kubernetes/node_workloads.ts";
+import type { NodePod, NodeWorkloads } from "../../../adapters/kubernetes/node_workloads.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { evaluate, type Evidence } from "../health/checks.ts";

@@ -2,8 +2,8 @@
 
 /** Keeps a change that was rolled back on one machine from the rest of its cluster. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { derived, type FactsOf, one, quiet, siblings } from "../../../cosi/inputs.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import {
   AppliedPatches,

@@ -11,10 +11,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Found } from "../../../cosi/inputs.ts";
-import type { Plan, Write } from "../../../cosi/plan.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import type { KubernetesPod } from "../../../kubernetes/objects.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { Plan, Write } from "../../../lib/cosi/plan.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type ConfigRollbackSpec,

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { fakeResource } from "../../../cosi/testing.ts";
-import type { KubernetesPod } from "../../../kubernetes/objects.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

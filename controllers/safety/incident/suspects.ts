@@ -3,7 +3,7 @@
 /** Finds the config patches that may have broken a machine. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { type SuspectPatch, SuspectPatchSchema } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

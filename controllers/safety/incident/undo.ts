@@ -2,7 +2,7 @@
 
 /** When the server may undo a change by itself, by a rollback or by an automatic revert. @module */
 
-import { instantMs, type Metadata } from "../../../cosi/resource.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import {
   type HealthGateFailureSpec,
   HealthGateFailureSpec_Evidence as Evidence,

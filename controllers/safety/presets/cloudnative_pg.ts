@@ -2,7 +2,7 @@
 
 /** Judges a CloudNativePG Cluster by its instances. Its status has no time, so the pods must confirm it. @module */
 
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import {
   asText,
   asTrees,
@@ -12,7 +12,7 @@ import {
   readNode,
   type Tree,
   valueAt,
-} from "../../../kubernetes/objects.ts";
+} from "../../../adapters/kubernetes/objects.ts";
 import {
   copiesToKeep,
   type Evidence,

@@ -5,11 +5,11 @@
 import type { CelInput } from "@bufbuild/cel";
 import { createRegistry } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { asTree, type Tree, valueAt } from "../../../kubernetes/objects.ts";
-import { scalar } from "../../../lang/cel/cel_type.ts";
-import { celProblem } from "../../../lang/cel/check.ts";
-import { defineCelEnvironment } from "../../../lang/cel/environment.ts";
-import { createCelCompiler } from "../../../lang/cel/evaluate.ts";
+import { asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import { scalar } from "../../../lib/lang/cel/cel_type.ts";
+import { celProblem } from "../../../lib/lang/cel/check.ts";
+import { defineCelEnvironment } from "../../../lib/lang/cel/environment.ts";
+import { createCelCompiler } from "../../../lib/lang/cel/evaluate.ts";
 import type { CheckTimes, Judge } from "./evidence.ts";
 
 const NAMES = [["object", scalar("dyn")], ["now", scalar("timestamp")], [

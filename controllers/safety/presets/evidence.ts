@@ -8,7 +8,7 @@ import {
   readPod,
   type Tree,
   valueAt,
-} from "../../../kubernetes/objects.ts";
+} from "../../../adapters/kubernetes/objects.ts";
 
 /** The times against which a status counts as fresh. */
 export interface CheckTimes {

@@ -7,7 +7,13 @@
  * @module
  */
 
-import { asTree, hasCondition, readNode, type Tree, valueAt } from "../../../kubernetes/objects.ts";
+import {
+  asTree,
+  hasCondition,
+  readNode,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
 import { copiesToKeep, type Evidence, listReadyPods, type Preset, textAt } from "./evidence.ts";
 
 const API = "/apis/longhorn.io/v1beta2";

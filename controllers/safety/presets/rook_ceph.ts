@@ -7,9 +7,9 @@
  * @module
  */
 
-import { listedNames } from "../../../base/words.ts";
-import { asTree, readPod, type Tree, valueAt } from "../../../kubernetes/objects.ts";
-import { parseGoDuration } from "../../../lang/duration.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { asTree, readPod, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import { parseGoDuration } from "../../../lib/lang/duration.ts";
 import { type CheckTimes, type Evidence, listBeside, type Preset, textAt } from "./evidence.ts";
 
 function anyOf(patterns: string): RegExp {

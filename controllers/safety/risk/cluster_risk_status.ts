@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, type FactsOf, many, one, quiet } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, type FactsOf, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";

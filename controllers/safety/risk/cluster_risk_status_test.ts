@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
-import { instantMs } from "../../../cosi/resource.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isLowerVersion } from "../../../lang/version.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   type MachineUpgradeSpec,

@@ -2,7 +2,7 @@
 
 /** The risk of a worker's taint that an earlier release or another tool stored without effect. @module */
 
-import { derived, many } from "../../../cosi/inputs.ts";
+import { derived, many } from "../../../lib/cosi/inputs.ts";
 import { NodeMetadataStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";

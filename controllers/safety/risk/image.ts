@@ -3,7 +3,7 @@
 /** Compares the image that a machine would get with the image that it runs. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { isStockInstaller } from "../../../talos/config/adoption/findings.ts";
 import { argumentName, joinUrlOf } from "../../../resources/talos/kernel_arguments.ts";

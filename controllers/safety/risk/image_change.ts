@@ -2,9 +2,9 @@
 
 /** Collects the inputs of the image check of a cluster machine. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import type { Reason } from "../../../base/reason.ts";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
 import {
   every,
   type FactsOf,
@@ -16,8 +16,8 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";

@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { Input } from "../../../cosi/inputs.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
+import type { Input } from "../../../lib/cosi/inputs.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { ManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { PENDING_CONFIG_RISKS } from "../config_risk/machine_facts.ts";
 import { PENDING_TAINTS } from "./held_taints.ts";

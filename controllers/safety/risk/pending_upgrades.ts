@@ -2,7 +2,7 @@
 
 /** The risks of a cluster's unfinished installations, upgrades and downgrades. @module */
 
-import { derived, every, many, one } from "../../../cosi/inputs.ts";
+import { derived, every, many, one } from "../../../lib/cosi/inputs.ts";
 import type { MachineUpgradeSpec_ImageRisk as StoredRisk } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

@@ -3,10 +3,10 @@
 /** Finds the objects that a manifest group would delete from Kubernetes, and the risk of that. @module */
 
 import { createHash } from "node:crypto";
-import { codeOf } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import { derived, many } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { derived, many } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   formatObjectName,
   holdsData,
@@ -14,7 +14,7 @@ import {
   type ObjectName,
   parseManifests,
   UNDELETABLE_NAMESPACES,
-} from "../../../lang/yaml/manifests.ts";
+} from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   isDryRun,

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
-import { formatObjectName, hasKeepPolicy, parseManifests } from "../../../lang/yaml/manifests.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import {
+  formatObjectName,
+  hasKeepPolicy,
+  parseManifests,
+} from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   KubernetesManifestGroup,

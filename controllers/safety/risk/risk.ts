@@ -12,9 +12,9 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import type { Reason } from "../../../base/reason.ts";
-import { derived, every, first, many, siblings } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { derived, every, first, many, siblings } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   type Risk as AssessedRisk,
   RiskSchema,

@@ -2,8 +2,8 @@
 
 /** Reads schematics for the risk check. An ID is the hash of its text, so a text stays valid. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters } from "../../../base/redact.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
 import { factoryOf, type SchematicPort } from "../../config/image/schematic_change.ts";
 import { isSameSchematic } from "../../config/image/system_image.ts";

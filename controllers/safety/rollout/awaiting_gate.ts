@@ -2,7 +2,7 @@
 
 /** Finds the machines whose change is not finished, although they may look ready. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";

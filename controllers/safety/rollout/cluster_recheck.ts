@@ -16,8 +16,8 @@ import {
   type ReaderOf,
   readInputs,
   unread,
-} from "../../../cosi/inputs.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

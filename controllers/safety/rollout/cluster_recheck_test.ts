@@ -4,9 +4,9 @@
 
 import { type Timestamp, timestampFromMs, timestampNow } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { type Harness, type SpecInit, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { type Harness, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

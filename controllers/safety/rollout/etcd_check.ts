@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { CallOptions } from "../../../cosi/plan.ts";
+import type { CallOptions } from "../../../lib/cosi/plan.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";

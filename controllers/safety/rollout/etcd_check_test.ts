@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
 import { create } from "@bufbuild/protobuf";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";

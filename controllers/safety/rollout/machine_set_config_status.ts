@@ -6,10 +6,10 @@
  * @module
  */
 
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, one, parent } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, one, parent } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";

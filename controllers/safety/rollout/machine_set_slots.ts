@@ -12,8 +12,8 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
   type FactsOf,
@@ -23,8 +23,8 @@ import {
   parent,
   quiet,
   type ReaderOf,
-} from "../../../cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

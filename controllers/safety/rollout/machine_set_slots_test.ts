@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,7 +2,7 @@
 
 /** Reads from a machine set's strategies how many machines may change at once. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   MachineSetSpec_UpdateStrategy as Strategy,
   type MachineSetSpec_UpdateStrategyConfig as StrategyConfig,

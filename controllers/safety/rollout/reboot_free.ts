@@ -2,7 +2,7 @@
 
 /** Finds the changes to which a blocked drain yields its rollout slot. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,

@@ -2,8 +2,8 @@
 
 /** Ends the slot of a repair early, so that a fix or a revert does not wait for it. @module */
 
-import type { Reader } from "../../../cosi/reader.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Link } from "../../../resources/link/link.ts";
 import {

@@ -9,8 +9,15 @@
  * @module
  */
 
-import { type FactsOf, lookup, many, parent, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
-import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import {
+  type FactsOf,
+  lookup,
+  many,
+  parent,
+  quiet,
+  type ReaderOf,
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";

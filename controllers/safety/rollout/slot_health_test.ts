@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";

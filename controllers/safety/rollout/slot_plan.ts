@@ -12,8 +12,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { messageOf, type Reason } from "../../../base/reason.ts";
-import type { Write } from "../../../cosi/plan.ts";
+import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { messageOf } from "../../../base/reason.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import {
   derived,
   type Found,
@@ -19,8 +19,8 @@ import {
   parent,
   partitioned,
   quiet,
-} from "../../../cosi/inputs.ts";
-import type { Metadata, SpecOf } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Metadata, SpecOf } from "../../../lib/cosi/resource.ts";
 import type { MachineSetSlotsSpec, MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -43,7 +43,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { TOLERABLE_CHECKS } from "../health/checks.ts";
 import type { SlotPurpose } from "./slot_queue.ts";
 import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
-import { EngineReason } from "../../../cosi/reasons.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
 
 /** The rollout slot and the locks of one machine. */
 export interface SlotState {

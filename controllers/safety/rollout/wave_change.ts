@@ -2,8 +2,8 @@
 
 /** Decides by the effect table whether a pending configuration change may roll out in waves. @module */
 
-import type { Found } from "../../../cosi/inputs.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,

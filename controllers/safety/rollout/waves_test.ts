@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterMachineConfig,
   ClusterMachineConfigStatus,

@@ -2,8 +2,8 @@
 
 /** What a ConfigVerification means to the controller that applies the configuration. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { derived, one, quiet } from "../../../cosi/inputs.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { derived, one, quiet } from "../../../lib/cosi/inputs.ts";
 import {
   type ConfigVerificationSpec,
   ConfigVerificationSpec_Phase as Phase,

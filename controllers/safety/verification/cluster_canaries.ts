@@ -9,11 +9,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, many, one, outside, quiet } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, many, one, outside, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
   type Canary,
   ConfigVerificationSpec_Phase as Phase,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   Probe_Result as Result,

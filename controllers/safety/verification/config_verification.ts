@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   derived,
   every,
@@ -20,8 +20,8 @@ import {
   parent,
   quiet,
   type ReaderOf,
-} from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   type Probe,

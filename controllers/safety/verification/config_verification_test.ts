@@ -2,7 +2,7 @@
 
 import { strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";

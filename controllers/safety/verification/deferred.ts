@@ -3,8 +3,8 @@
 /** Finds the parts of a pending configuration change that one machine must test first. @module */
 
 import { createHash } from "node:crypto";
-import type { Resource } from "../../../cosi/resource.ts";
-import { PROBE_KINDS, type ProbeKind } from "../../../lang/probe_kinds.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { PROBE_KINDS, type ProbeKind } from "../../../lib/lang/probe_kinds.ts";
 import type { MachineSetSlotsSpec } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { DeferredChange } from "../../../proto/gen/batuta/verification_pb.ts";
 import type { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";

@@ -9,10 +9,10 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import type { Endpoint, NetworkPod } from "../../../kubernetes/network_probe.ts";
-import type { Attempt } from "../../../kubernetes/probe_program.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { Endpoint, NetworkPod } from "../../../adapters/kubernetes/network_probe.ts";
+import type { Attempt } from "../../../adapters/kubernetes/probe_program.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { BASELINE_MARK, type NetworkTest, peerPod, testOf } from "./network_tests.ts";
 import { innermost, isUntested, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";

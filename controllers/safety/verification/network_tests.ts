@@ -3,12 +3,12 @@
 /** The tests of a node's pod network: which pod tries what. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { NetworkPod, NetworkServiceSpec } from "../../../kubernetes/network_probe.ts";
-import { asText, valueAt } from "../../../kubernetes/objects.ts";
-import type { Attempt } from "../../../kubernetes/probe_program.ts";
-import { classifyHost } from "../../../lang/config/address.ts";
-import { isAddress } from "../../../lang/ip.ts";
-import type { ProbeKind } from "../../../lang/probe_kinds.ts";
+import type { NetworkPod, NetworkServiceSpec } from "../../../adapters/kubernetes/network_probe.ts";
+import { asText, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import type { Attempt } from "../../../adapters/kubernetes/probe_program.ts";
+import { classifyHost } from "../../../lib/lang/config/address.ts";
+import { isAddress } from "../../../lib/lang/ip.ts";
+import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";
 import {
   type Probe,
   Probe_Result as Result,

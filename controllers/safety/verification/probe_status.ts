@@ -8,11 +8,11 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { distinctMessages } from "../../../base/words.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type FactsOf, lookup, many, one, quiet, unread } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { distinctMessages } from "../../../lib/base/words.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type FactsOf, lookup, many, one, quiet, unread } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import {
   type UntestedMachine,

@@ -3,16 +3,16 @@
 /** Lists and runs the probes of a machine that need no pod network. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../../../base/errors.ts";
-import type { ContainerResult, ProbeContainer } from "../../../kubernetes/probe_pod.ts";
-import { canonicalAddress } from "../../../lang/ip.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { ContainerResult, ProbeContainer } from "../../../adapters/kubernetes/probe_pod.ts";
+import { canonicalAddress } from "../../../lib/lang/ip.ts";
 import {
   type Probe,
   Probe_Result as Result,
   ProbeSchema,
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { type ConfigDocument, configFacts } from "../../../talos/config/documents.ts";
-import type { ProbeKind } from "../../../lang/probe_kinds.ts";
+import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";
 import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { Probe_Result as Result, ProbeSchema } from "../../../proto/gen/batuta/verification_pb.ts";
 import { documentsOf } from "../../config/config_text.ts";
 import { listProbes, runProbes } from "./probes.ts";

@@ -3,7 +3,7 @@
 /** Where a machine is in a configuration change. @module */
 
 import { createHash } from "node:crypto";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,

@@ -10,9 +10,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { derived, type FactsOf, one, quiet } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { Resource, SpecOf } from "../../../cosi/resource.ts";
+import { derived, type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,

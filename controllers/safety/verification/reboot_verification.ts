@@ -2,9 +2,9 @@
 
 /** Tests a machine's pod network before and after a Talos upgrade or a requested reboot. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { derived, one, parent, quiet } from "../../../cosi/inputs.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";

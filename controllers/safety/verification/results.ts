@@ -2,7 +2,7 @@
 
 /** What the stored results of probes mean. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 
 /** The result of one run of a probe. */

@@ -2,7 +2,7 @@
 
 /** Runs the probes of machines, and turns their outcomes into the results that are stored. @module */
 
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hashOf } from "./deferred.ts";
 import { runNetworkProbes } from "./network_probes.ts";

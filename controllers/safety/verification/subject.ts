@@ -2,11 +2,11 @@
 
 /** Finds what the probes need to know about a machine and its cluster. @module */
 
-import { group, lookup, type ReaderOf, unread } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { NetworkProbeCalls } from "../../../kubernetes/network_probe.ts";
-import type { ProbePodCalls } from "../../../kubernetes/probe_pod.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { NetworkProbeCalls } from "../../../adapters/kubernetes/network_probe.ts";
+import type { ProbePodCalls } from "../../../adapters/kubernetes/probe_pod.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   type ClusterMachine,

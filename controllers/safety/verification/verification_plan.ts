@@ -10,8 +10,8 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Plan, Write } from "../../../cosi/plan.ts";
-import type { Resource, SpecOf } from "../../../cosi/resource.ts";
+import type { Plan, Write } from "../../../lib/cosi/plan.ts";
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   ConfigVerificationSpecSchema,
@@ -30,7 +30,7 @@ import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { needsCanaryReboot, type SettingChange } from "../../../talos/config/effects/settings.ts";
-import type { ProbeKind } from "../../../lang/probe_kinds.ts";
+import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";
 import { isTalosReady } from "../health/return_plan.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";

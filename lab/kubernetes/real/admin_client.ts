@@ -6,13 +6,13 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { Secret } from "../../../base/redact.ts";
-import { createKubernetesApi } from "../../../kubernetes/api.ts";
-import { createKubernetesCaller } from "../../../kubernetes/caller.ts";
-import { asTrees, parseTree } from "../../../kubernetes/objects.ts";
-import { assertSuccess } from "../../../kubernetes/api_errors.ts";
-import { dialTcp } from "../../../rpc/stream/tcp.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { createKubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { createKubernetesCaller } from "../../../adapters/kubernetes/caller.ts";
+import { asTrees, parseTree } from "../../../adapters/kubernetes/objects.ts";
+import { assertSuccess } from "../../../adapters/kubernetes/api_errors.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
 import type { CertificateAndKey } from "../../../talos/config/secrets/pki.ts";
 import type { Tree } from "../../machine_config.ts";
 

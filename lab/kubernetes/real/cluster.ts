@@ -9,10 +9,10 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { limitConcurrency } from "../../../base/concurrency_limit.ts";
-import { pipeBoth } from "../../../rpc/stream/pipe.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import { dialTcp } from "../../../rpc/stream/tcp.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
+import { pipeBoth } from "../../../lib/rpc/stream/pipe.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
 import type { Site } from "../../node/site.ts";
 import type { AdminClient } from "./admin_client.ts";
 import type { NodeTable } from "../node_table.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { asText, asTree, asTrees, readPod } from "../../../kubernetes/objects.ts";
+import { asText, asTree, asTrees, readPod } from "../../../adapters/kubernetes/objects.ts";
 import type { Tree } from "../../machine_config.ts";
 
 /** A container of a pod. */

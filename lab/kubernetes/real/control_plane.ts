@@ -8,11 +8,11 @@
  */
 
 import { join } from "node:path";
-import { freePort, startChild } from "../../../base/child.ts";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { startEtcd } from "../../../cosi/store/etcd/child.ts";
+import { freePort, startChild } from "../../../lib/base/child.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { startEtcd } from "../../../lib/cosi/store/etcd/child.ts";
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { writeKubeconfig } from "../../../talos/config/secrets/kubeconfig.ts";
 import type { CertificateAndKey } from "../../../talos/config/secrets/pki.ts";

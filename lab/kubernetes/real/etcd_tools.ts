@@ -3,7 +3,7 @@
 /** Takes and restores snapshots of a real etcd with etcd's own tools. @module */
 
 import { dirname, join } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { RealKubernetes } from "./programs.ts";
 
 /** The database of a running etcd at an endpoint, or of a stopped etcd in the directory. */

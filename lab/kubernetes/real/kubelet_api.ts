@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import { listenTcp } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsServer } from "../../../rpc/stream/tls.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import { listenTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsServer } from "../../../lib/rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../../talos/config/secrets/pki.ts";
 import { answerLog } from "../container_log.ts";
 import { type HttpReply, type HttpUpgrade, serveHttp } from "../http.ts";

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import {
   asText,
   asTree,
@@ -19,7 +19,7 @@ import {
   isProbePod,
   readNode,
   readPod,
-} from "../../../kubernetes/objects.ts";
+} from "../../../adapters/kubernetes/objects.ts";
 import type { Tree } from "../../machine_config.ts";
 import { renderLease, renderNode, renderStaticPods, timestamp } from "../node_object.ts";
 import type { NodeRecord, NodeTable } from "../node_table.ts";

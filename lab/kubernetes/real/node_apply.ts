@@ -3,7 +3,13 @@
 /** Sends Talos's update of a Node's labels and taints to a real API server. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { asText, asTree, readLabels, type Tree, valueAt } from "../../../kubernetes/objects.ts";
+import {
+  asText,
+  asTree,
+  readLabels,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
 import type { NodeMetadata } from "../../../talos/config/node_metadata.ts";
 import { applyNodeMetadata, readTaints } from "../node_apply.ts";
 import type { AdminClient } from "./admin_client.ts";

@@ -3,7 +3,7 @@
 /** Finds the executables of etcd and the Kubernetes control plane. @module */
 
 import { delimiter, resolve } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { isProgram } from "../../node/programs.ts";
 import type { Site } from "../../node/site.ts";
 

@@ -9,8 +9,8 @@
 
 import { Buffer } from "node:buffer";
 import { constants, inflateRawSync } from "node:zlib";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 
 /** A stream that the client has opened. */
 export interface SpdyStream {

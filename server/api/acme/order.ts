@@ -4,12 +4,12 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
-import { CodedError } from "../../../base/errors.ts";
-import { createHttpClient, fetchBuffered } from "../../../base/http_client.ts";
-import type { Logger } from "../../../base/log.ts";
-import { plain } from "../../../rpc/http1/routes.ts";
-import { createRpcServer } from "../../../rpc/server.ts";
-import { listenTcp } from "../../../rpc/stream/tcp.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createHttpClient, fetchBuffered } from "../../../lib/base/http_client.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { plain } from "../../../lib/rpc/http1/routes.ts";
+import { createRpcServer } from "../../../lib/rpc/server.ts";
+import { listenTcp } from "../../../lib/rpc/stream/tcp.ts";
 import type { Config } from "../../config/parse_config.ts";
 
 const REQUEST_TIMEOUT_MS = 30_000;

@@ -3,15 +3,15 @@
 /** Keeps the ACME certificate in the state, and renews it after two thirds of its life. @module */
 
 import { X509Certificate } from "node:crypto";
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
-import { backoffMs, noJitter } from "../../../base/retry.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { backoffMs, noJitter } from "../../../lib/base/retry.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { AcmeCertificate } from "../../../resources/system/server.ts";
-import { checkTlsServer } from "../../../rpc/stream/tls.ts";
+import { checkTlsServer } from "../../../lib/rpc/stream/tls.ts";
 import type { Config } from "../../config/parse_config.ts";
-import { unlessDiskRefuses } from "../../../base/disk.ts";
+import { unlessDiskRefuses } from "../../../lib/base/disk.ts";
 
 const ID = "server";
 

@@ -10,9 +10,9 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { DICTIONARY } from "../../config/dictionary_file.ts";
-import { decompressFrames, type Dictionary, readFrameHeader } from "../../../lang/zstd/zstd.ts";
+import { decompressFrames, type Dictionary, readFrameHeader } from "../../../lib/lang/zstd/zstd.ts";
 
 /** Advice on how to install the dictionary. */
 export const REMEDY =

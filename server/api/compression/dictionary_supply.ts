@@ -9,12 +9,12 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import { DICTIONARY, isDictionary, keepDictionary } from "../../config/dictionary_file.ts";
 import { type DictionarySupply, REMEDY } from "./dictionary.ts";
-import { readDictionary } from "../../../lang/zstd/zstd.ts";
+import { readDictionary } from "../../../lib/lang/zstd/zstd.ts";
 
 export interface SupplyOptions {
   /** The path of the dictionary file. */

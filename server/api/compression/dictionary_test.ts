@@ -2,12 +2,12 @@
 
 import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
 import { zstdCompressSync } from "node:zlib";
-import { type Clock, systemClock } from "../../../base/clock.ts";
-import { silentLogger } from "../../../base/log.ts";
+import { type Clock, systemClock } from "../../../lib/base/clock.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
 import { downloadDictionary } from "../../config/dictionary_file.ts";
 import { createDecompressor } from "./dictionary.ts";
 import { openDictionarySupply, type SupplyOptions } from "./dictionary_supply.ts";
-import { DICTIONARY_PATH, NO_DICTIONARY } from "../../../lang/zstd/testing.ts";
+import { DICTIONARY_PATH, NO_DICTIONARY } from "../../../lib/lang/zstd/testing.ts";
 
 /** A frame header that refers to dictionary 1, without content. */
 const NAMES_DICTIONARY = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0x21, 1, 0, 1, 0, 0);

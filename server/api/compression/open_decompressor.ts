@@ -2,8 +2,8 @@
 
 /** Creates the decompressor for compressed fields from the server configuration. @module */
 
-import { systemClock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import { downloadDictionary } from "../../config/dictionary_file.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { createDecompressor, type Decompressor } from "./dictionary.ts";

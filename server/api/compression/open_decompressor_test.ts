@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, rejects } from "node:assert/strict";
-import { silentLogger } from "../../../base/log.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
 import { parseConfig } from "../../config/parse_config.ts";
 import { openDecompressor } from "./open_decompressor.ts";
 

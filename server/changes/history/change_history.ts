@@ -9,9 +9,9 @@
  * @module
  */
 
-import { earliestMs, latestMs, type TimeSource } from "../../../base/clock.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, putResource, removeResource } from "../../../cosi/typed.ts";
+import { earliestMs, latestMs, type TimeSource } from "../../../lib/base/clock.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangePage } from "../../../resources/system/server.ts";
 

@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangeHistory } from "./change_history.ts";
 

@@ -8,7 +8,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { wordsOf } from "../../../base/words.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
 import {
   AddressEventSchema,
   ConfigLoadErrorEventSchema,

@@ -2,15 +2,15 @@
 
 /** Filters the change history to the changes that a caller may read. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { instantMs, refOf } from "../../../cosi/resource.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
 import { KEPT_TYPES } from "./recording.ts";

@@ -8,10 +8,10 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { hasContent, type StateView } from "../../../cosi/typed.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { hasContent, type StateView } from "../../../lib/cosi/typed.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { AccessPolicy as Policy } from "../../../resources/auth/access_policy.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";

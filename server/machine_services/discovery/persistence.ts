@@ -11,8 +11,8 @@
  */
 
 import { createHash } from "node:crypto";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { DiscoveryAffiliate } from "../../../resources/cluster/discovery_affiliate.ts";
 import type { AffiliateTable } from "./table.ts";
 

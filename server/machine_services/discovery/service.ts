@@ -5,7 +5,7 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { parseIpv4, parseIpv6 } from "../../../link/addresses.ts";
 import { Cluster } from "../../../proto/gen/talos/discovery_pb.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorize } from "./callers.ts";
 import type { AffiliateTable } from "./table.ts";
 import type { Watchers } from "./watchers.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { isSameBytes } from "../../../base/bytes.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 /** The limits of the service. */
 export const LIMITS = {

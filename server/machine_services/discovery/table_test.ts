@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { codeOf } from "../../../base/errors.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { SEED } from "../../../base/testing_seed.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { AffiliateStore } from "./persistence.ts";
 import { AffiliateTable, type AffiliateUpdate, type ChangeListener, LIMITS } from "./table.ts";
 import { Watchers } from "./watchers.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { type Affiliate, type AffiliateTable, type ChangeListener, LIMITS } from "./table.ts";
 
 /** A message of a watch. */

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachineConfig,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { usesKms } from "./dependents.ts";
 

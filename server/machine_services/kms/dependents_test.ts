@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";

@@ -9,8 +9,13 @@
  * @module
  */
 
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { createResource, listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import {
+  createResource,
+  listResources,
+  peekResource,
+  putResource,
+} from "../../../lib/cosi/typed.ts";
 import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterDiskKey, DeletedDiskKey, KMSRootKey } from "../../../resources/encryption/kms.ts";
 import { type ClusterKey, deriveClusterKey } from "../../../resources/encryption/sealed_key.ts";

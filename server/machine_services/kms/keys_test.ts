@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { openState } from "../../../cosi/state/core.ts";
-import { backUp } from "../../../cosi/store/backup/back_up.ts";
-import { restore } from "../../../cosi/store/backup/restore.ts";
-import { rotateKey } from "../../../cosi/store/rotate_key.ts";
-import { openSqliteStore } from "../../../cosi/store/sqlite/store.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { backUp } from "../../../lib/cosi/store/backup/back_up.ts";
+import { restore } from "../../../lib/cosi/store/backup/restore.ts";
+import { rotateKey } from "../../../lib/cosi/store/rotate_key.ts";
+import { openSqliteStore } from "../../../lib/cosi/store/sqlite/store.ts";
 import { ensureRootKey, findClusterKey } from "./keys.ts";
 import { KEY_ID } from "./testing.ts";
 

@@ -2,14 +2,14 @@
 
 /** The gRPC service that gives Admins the recovery key of a cluster's disks. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
 import { formatRecoveryKey } from "../../../resources/encryption/sealed_key.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { usesKms } from "./dependents.ts";
 import { deletedClusterOf, findClusterKey, keyIdOf } from "./keys.ts";

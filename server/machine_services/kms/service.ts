@@ -11,13 +11,18 @@
  */
 
 import type { AuditAction } from "../../../access/audit/event.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import { createRateLimit } from "../../../base/rate_limit.ts";
-import { sh } from "../../../base/shell.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import { createRateLimit } from "../../../lib/base/rate_limit.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import {
+  listResources,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../../lib/cosi/typed.ts";
 import { KMSService, type Request } from "../../../proto/gen/kms/kms_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { KMSRefusal } from "../../../resources/encryption/kms.ts";
@@ -31,8 +36,8 @@ import {
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { hasRevokedKey, Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { machineAt } from "../../join/machine_at.ts";
 import { hasReadmission } from "../../join/registered_machine.ts";
 import { isRevoked } from "../../join/revocations.ts";

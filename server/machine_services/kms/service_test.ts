@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -11,7 +11,7 @@ import { ClusterDiskKey, KMSRefusal } from "../../../resources/encryption/kms.ts
 import { parseRecoveryKeys, seal } from "../../../resources/encryption/sealed_key.ts";
 import { MachineReadmission, MachineRevocation } from "../../../resources/link/admission.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { outcomeOf, startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { deleteDiskKey, ensureRootKey, findClusterKey } from "./keys.ts";
 import { createRecoveryKeyService } from "./recovery.ts";

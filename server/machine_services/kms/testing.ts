@@ -3,20 +3,20 @@
 /** A KMS on loopback for tests. The test's own address belongs to one cluster machine. @module */
 
 import type { AuditAction } from "../../../access/audit/event.ts";
-import { systemClock } from "../../../base/clock.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { KMSService } from "../../../proto/gen/kms/kms_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterDiskKey } from "../../../resources/encryption/kms.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_ADDRESS } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { createChannel, createClient } from "../../../rpc/client.ts";
-import { createRpcServer } from "../../../rpc/server.ts";
-import { dialTcp, listenTcp } from "../../../rpc/stream/tcp.ts";
+import { createChannel, createClient } from "../../../lib/rpc/client.ts";
+import { createRpcServer } from "../../../lib/rpc/server.ts";
+import { dialTcp, listenTcp } from "../../../lib/rpc/stream/tcp.ts";
 import { ensureRootKey } from "./keys.ts";
 import { createKmsService, type KmsOptions } from "./service.ts";
 

@@ -9,7 +9,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
-import { parseCaBundle } from "../../../rpc/stream/client_certificate.ts";
+import { parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
 import { hasAcmeJoinPort } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { createAuthority, issue } from "../../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../../lib/rpc/stream/testing_certificates.ts";
 import { parseConfig } from "../../config/parse_config.ts";
 import { findTrustProblem } from "./trust.ts";
 

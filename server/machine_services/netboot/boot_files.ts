@@ -8,9 +8,9 @@
  */
 
 import { join } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
-import type { Catalogue } from "../../../registry/catalogue.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Catalogue } from "../../../adapters/registry/catalogue.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 
 /** The kinds of boot files. */
 export const BOOT_FILES = ["kernel", "initramfs", "cmdline"] as const;

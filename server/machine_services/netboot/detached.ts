@@ -2,8 +2,8 @@
 
 /** Remembers the machines of detached clusters, which may still try the network first. @module */
 
-import type { State } from "../../../cosi/state/state.ts";
-import { createResource, findResource } from "../../../cosi/typed.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { createResource, findResource } from "../../../lib/cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

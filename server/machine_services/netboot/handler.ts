@@ -2,12 +2,12 @@
 
 /** Answers the HTTP requests of a network boot. It trusts networks, not machines. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import type { Handler, Reply } from "../../../registry/http.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import type { Handler, Reply } from "../../../adapters/registry/http.ts";
 import { ANNOTATION_READMIT_FROM_DISK } from "../../../resources/labels.ts";
 import { DetachedMachine, Link } from "../../../resources/link/link.ts";
 import { MachineReadmission } from "../../../resources/link/admission.ts";

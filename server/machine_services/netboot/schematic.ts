@@ -7,10 +7,10 @@
  * @module
  */
 
-import { readAtMost } from "../../../base/bytes.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { readAtMost } from "../../../lib/base/bytes.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
-import { requireSuccess } from "../../../registry/origin.ts";
+import { requireSuccess } from "../../../adapters/registry/origin.ts";
 import { type FactoryFiles, MAX_BYTES } from "./boot_files.ts";
 
 interface Factory extends Pick<FactoryFiles, "request"> {

@@ -9,17 +9,17 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { limitConcurrency } from "../../../base/concurrency_limit.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   listResources,
   peekResource,
   putResource,
   removeResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { secureRandom } from "../../../link/addresses.ts";
 import {
   ANNOTATION_FOR_MACHINES,

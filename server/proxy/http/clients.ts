@@ -7,18 +7,18 @@
  * @module
  */
 
-import type { Awaitable } from "../../../base/awaitable.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { codeOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Awaitable } from "../../../lib/base/awaitable.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import {
   malformed,
   parseRequestHead,
   readHead,
   type RequestHead,
-} from "../../../rpc/http1/head.ts";
-import type { IncomingStream, StreamListener } from "../../../rpc/stream/stream.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+} from "../../../lib/rpc/http1/head.ts";
+import type { IncomingStream, StreamListener } from "../../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import { gatedStream } from "./gated_stream.ts";
 import { Peer } from "./peer.ts";
 

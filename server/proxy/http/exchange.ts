@@ -7,14 +7,14 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   findField,
   hasToken,
   parseReplyHead,
   readHead,
   type RequestHead,
-} from "../../../rpc/http1/head.ts";
+} from "../../../lib/rpc/http1/head.ts";
 import type { Peer } from "./peer.ts";
 
 /** Applications behind `kubectl proxy` paths send large cookies and policies. */

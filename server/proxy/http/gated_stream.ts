@@ -7,10 +7,10 @@
  * @module
  */
 
-import type { Awaitable } from "../../../base/awaitable.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { Slicer } from "../../../base/slicer.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import type { Awaitable } from "../../../lib/base/awaitable.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Slicer } from "../../../lib/base/slicer.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
 
 /** All clients share a slice of each tick, so that none starves the tunnel. */
 const slicer = new Slicer({ sliceMs: 5 });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { nextTick } from "../../../base/tick.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
 import { ok } from "node:assert/strict";
 import { gatedStream } from "./gated_stream.ts";
 

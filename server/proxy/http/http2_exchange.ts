@@ -12,17 +12,22 @@
 import { Buffer } from "node:buffer";
 import { STATUS_CODES } from "node:http";
 import { setImmediate } from "node:timers";
-import type { Timer } from "../../../base/timers.ts";
-import { checkFields, findField, formatHead, type RequestHead } from "../../../rpc/http1/head.ts";
-import { DEFAULT_FRAME_BYTES, Http2Code } from "../../../rpc/http2/frames.ts";
-import type { H2Stream, StreamEvents } from "../../../rpc/http2/h2_stream.ts";
-import { type HeaderBlock, Known } from "../../../rpc/http2/hpack_decoder.ts";
-import { encodedBound } from "../../../rpc/http2/hpack_encoder.ts";
-import type { Session } from "../../../rpc/http2/session.ts";
-import { releaseBuffer, takeBuffer } from "../../../rpc/stream/buffers.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import { fineTimers } from "../../../rpc/stream/timers.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+import type { Timer } from "../../../lib/base/timers.ts";
+import {
+  checkFields,
+  findField,
+  formatHead,
+  type RequestHead,
+} from "../../../lib/rpc/http1/head.ts";
+import { DEFAULT_FRAME_BYTES, Http2Code } from "../../../lib/rpc/http2/frames.ts";
+import type { H2Stream, StreamEvents } from "../../../lib/rpc/http2/h2_stream.ts";
+import { type HeaderBlock, Known } from "../../../lib/rpc/http2/hpack_decoder.ts";
+import { encodedBound } from "../../../lib/rpc/http2/hpack_encoder.ts";
+import type { Session } from "../../../lib/rpc/http2/session.ts";
+import { releaseBuffer, takeBuffer } from "../../../lib/rpc/stream/buffers.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import { fineTimers } from "../../../lib/rpc/stream/timers.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import type { ProxyClient } from "./clients.ts";
 
 /**

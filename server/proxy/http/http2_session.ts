@@ -2,11 +2,11 @@
 
 /** An HTTP/2 connection of a proxy to an upstream server. @module */
 
-import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
-import { Http2Code } from "../../../rpc/http2/frames.ts";
-import { type Limits, withLimits } from "../../../rpc/http2/limits.ts";
-import { Session } from "../../../rpc/http2/session.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import { FrameReader } from "../../../lib/rpc/http2/frame_reader.ts";
+import { Http2Code } from "../../../lib/rpc/http2/frames.ts";
+import { type Limits, withLimits } from "../../../lib/rpc/http2/limits.ts";
+import { Session } from "../../../lib/rpc/http2/session.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
 import { MAX_REPLY_HEAD_BYTES } from "./exchange.ts";
 
 /** The API server's default. It is assumed, because requests are sent before its settings arrive. */

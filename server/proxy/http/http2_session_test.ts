@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
-import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
-import { Flag, Frame, PREFACE } from "../../../rpc/http2/frames.ts";
-import type { Limits } from "../../../rpc/http2/limits.ts";
-import { frame, settings } from "../../../rpc/http2/testing_peer.ts";
-import { dialTcp, listenTcp } from "../../../rpc/stream/tcp.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+import { FrameReader } from "../../../lib/rpc/http2/frame_reader.ts";
+import { Flag, Frame, PREFACE } from "../../../lib/rpc/http2/frames.ts";
+import type { Limits } from "../../../lib/rpc/http2/limits.ts";
+import { frame, settings } from "../../../lib/rpc/http2/testing_peer.ts";
+import { dialTcp, listenTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import { hasRoom, startSession } from "./http2_session.ts";
 
 const hostname = "127.0.0.1";

@@ -10,11 +10,11 @@
  */
 
 import { Buffer } from "node:buffer";
-import { readBody } from "../../../rpc/http1/body.ts";
-import type { Framing } from "../../../rpc/http1/head.ts";
-import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+import { readBody } from "../../../lib/rpc/http1/body.ts";
+import type { Framing } from "../../../lib/rpc/http1/head.ts";
+import { FrameReader } from "../../../lib/rpc/http2/frame_reader.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 
 /** More than the 3 MiB that an API server takes in one request. */
 const MAX_DROPPED_BYTES = 4 * 1024 * 1024;

@@ -4,8 +4,8 @@
 
 import type { AuditAction } from "../../../access/audit/event.ts";
 import type { Principal } from "../../../access/permissions/principal.ts";
-import { formatError } from "../../../base/errors.ts";
-import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { findField, type RequestHead } from "../../../lib/rpc/http1/head.ts";
 import type { Admission } from "./admission.ts";
 
 type Request = Pick<RequestHead, "method" | "target" | "fields">;

@@ -7,14 +7,14 @@
  * @module
  */
 
-import { CodedError, type ErrorCode } from "../../../base/errors.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
-import { failureOf } from "../../../kubernetes/api_errors.ts";
-import { type KubernetesCaller, SLOW_CALL_MS } from "../../../kubernetes/caller.ts";
-import { parseTree, type Tree } from "../../../kubernetes/objects.ts";
+import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { failureOf } from "../../../adapters/kubernetes/api_errors.ts";
+import { type KubernetesCaller, SLOW_CALL_MS } from "../../../adapters/kubernetes/caller.ts";
+import { parseTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
-import { readText } from "../../../rpc/http1/client.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
+import { readText } from "../../../lib/rpc/http1/client.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { requireGroups } from "./admission.ts";
 import { accessOf } from "./audit_events.ts";

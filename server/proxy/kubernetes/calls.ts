@@ -2,8 +2,8 @@
 
 /** The calls between the Kubernetes proxy's data path and the main thread. @module */
 
-import type { LogFields, Logger } from "../../../base/log.ts";
-import type { TlsListenerOptions } from "../../../rpc/stream/tls_listener.ts";
+import type { LogFields, Logger } from "../../../lib/base/log.ts";
+import type { TlsListenerOptions } from "../../../lib/rpc/stream/tls_listener.ts";
 import type { RequestEvent } from "./audit_events.ts";
 import type { Decided } from "./decisions.ts";
 import type { ClusterRoute } from "./upstreams.ts";

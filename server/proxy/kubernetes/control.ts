@@ -8,13 +8,13 @@
  */
 
 import type { AuditLog } from "../../../access/audit/log.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { connectPort } from "../../../base/port_calls.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { connectPort } from "../../../lib/base/port_calls.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import type { KubernetesCaller } from "../../../adapters/kubernetes/caller.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { FormerUrls } from "../../api/former_urls.ts";
 import type { Admission } from "./admission.ts";

@@ -2,12 +2,12 @@
 
 /** Runs the Kubernetes proxy in the tunnel's thread, as `control.ts` directs. @module */
 
-import { systemClock as clock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { connectPort, type PortCalls } from "../../../base/port_calls.ts";
-import { connectToCluster, type KubernetesDialer } from "../../../kubernetes/caller.ts";
-import { listenTls, type TlsListener } from "../../../rpc/stream/tls_listener.ts";
+import { systemClock as clock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { connectPort, type PortCalls } from "../../../lib/base/port_calls.ts";
+import { connectToCluster, type KubernetesDialer } from "../../../adapters/kubernetes/caller.ts";
+import { listenTls, type TlsListener } from "../../../lib/rpc/stream/tls_listener.ts";
 import type { RequestEvent } from "./audit_events.ts";
 import type { ControlCalls, DataPathCalls } from "./calls.ts";
 import { Decisions } from "./decisions.ts";

@@ -11,8 +11,8 @@
  * @module
  */
 
-import type { Awaitable } from "../../../base/awaitable.ts";
-import { type Failure, fromFailure, toFailure } from "../../../base/port_calls.ts";
+import type { Awaitable } from "../../../lib/base/awaitable.ts";
+import { type Failure, fromFailure, toFailure } from "../../../lib/base/port_calls.ts";
 import type { Admission } from "./admission.ts";
 
 /** The decisions of one moment, by token ID. */

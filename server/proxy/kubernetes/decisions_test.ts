@@ -2,9 +2,9 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
-import { nextTick } from "../../../base/tick.ts";
-import { startHarness } from "../../../cosi/testing.ts";
-import { createResource, removeResource } from "../../../cosi/typed.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
+import { startHarness } from "../../../lib/cosi/testing.ts";
+import { createResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { Identity, PublicKey, User } from "../../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";

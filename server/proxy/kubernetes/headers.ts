@@ -7,8 +7,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../../base/errors.ts";
-import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findField, type RequestHead } from "../../../lib/rpc/http1/head.ts";
 import { upgradeOf } from "../http/exchange.ts";
 import type { Admission } from "./admission.ts";
 

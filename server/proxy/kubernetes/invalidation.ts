@@ -2,7 +2,7 @@
 
 /** Invalidates the decisions that the proxy has cached when a resource behind one changes. @module */
 
-import type { StateCore } from "../../../cosi/state/core.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { Identity, PublicKey, User } from "../../../resources/auth/accounts.ts";
 import { TokenExchangeRule } from "../../../resources/auth/token_exchange_rule.ts";

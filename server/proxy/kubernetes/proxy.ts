@@ -16,20 +16,20 @@
  */
 
 import { tokenIdOf } from "../../../access/signature/bearer.ts";
-import { andThen, type Awaitable } from "../../../base/awaitable.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { andThen, type Awaitable } from "../../../lib/base/awaitable.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import {
   findField,
   formatHead,
   hasToken,
   malformed,
   type RequestHead,
-} from "../../../rpc/http1/head.ts";
-import type { Session } from "../../../rpc/http2/session.ts";
-import type { StreamListener } from "../../../rpc/stream/stream.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+} from "../../../lib/rpc/http1/head.ts";
+import type { Session } from "../../../lib/rpc/http2/session.ts";
+import type { StreamListener } from "../../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import type { Admission } from "./admission.ts";
 import { accessOf, eventOf, refusalOf, type RequestEvent } from "./audit_events.ts";
 import type { Decisions } from "./decisions.ts";

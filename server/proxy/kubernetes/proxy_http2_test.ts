@@ -2,14 +2,14 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { nextTick } from "../../../base/tick.ts";
-import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
-import { Http2Code, PREFACE } from "../../../rpc/http2/frames.ts";
-import { Known } from "../../../rpc/http2/hpack_decoder.ts";
-import type { H2Stream } from "../../../rpc/http2/h2_stream.ts";
-import { withLimits } from "../../../rpc/http2/limits.ts";
-import { Session } from "../../../rpc/http2/session.ts";
-import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
+import { FrameReader } from "../../../lib/rpc/http2/frame_reader.ts";
+import { Http2Code, PREFACE } from "../../../lib/rpc/http2/frames.ts";
+import { Known } from "../../../lib/rpc/http2/hpack_decoder.ts";
+import type { H2Stream } from "../../../lib/rpc/http2/h2_stream.ts";
+import { withLimits } from "../../../lib/rpc/http2/limits.ts";
+import { Session } from "../../../lib/rpc/http2/session.ts";
+import { MessageQueue } from "../../../lib/rpc/stream/message_queue.ts";
 import { OK, request, startProxy, UPGRADE } from "./testing.ts";
 
 const MIB = 1024 * 1024;

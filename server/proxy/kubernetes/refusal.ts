@@ -7,8 +7,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { codeOf, type ErrorCode, formatError } from "../../../base/errors.ts";
-import { formatHead } from "../../../rpc/http1/head.ts";
+import { codeOf, type ErrorCode, formatError } from "../../../lib/base/errors.ts";
+import { formatHead } from "../../../lib/rpc/http1/head.ts";
 
 const STATUSES: Partial<Record<ErrorCode, readonly [number, string]>> = {
   invalidArgument: [400, "BadRequest"],

@@ -10,13 +10,13 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { KubernetesCredentials } from "../../../kubernetes/caller.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import type { ByteStream } from "../../../rpc/stream/stream.ts";
-import type { TlsStream } from "../../../rpc/stream/tls.ts";
-import type { Session } from "../../../rpc/http2/session.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { KubernetesCredentials } from "../../../adapters/kubernetes/caller.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import type { ByteStream } from "../../../lib/rpc/stream/stream.ts";
+import type { TlsStream } from "../../../lib/rpc/stream/tls.ts";
+import type { Session } from "../../../lib/rpc/http2/session.ts";
 import { hasRoom, startSession } from "../http/http2_session.ts";
 import type { Admission } from "./admission.ts";
 import { Peer } from "../http/peer.ts";

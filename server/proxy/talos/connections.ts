@@ -10,14 +10,14 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
-import { sh } from "../../../base/shell.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { type Channel, createChannel } from "../../../rpc/channel.ts";
+import { type Channel, createChannel } from "../../../lib/rpc/channel.ts";
 import { bundleOfSecrets, trustedCaPem } from "../../../talos/config/secrets/bundle.ts";
 import { issueTalosClientCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { dialMachine, type TunnelDialer } from "../../../talos/dial.ts";

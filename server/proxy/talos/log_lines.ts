@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { redactLogLine } from "../../../link/logs/log_secrets.ts";
 import { DataSchema } from "../../../proto/gen/talos/common_pb.ts";
-import { decodeMessage, encodeMessage } from "../../../rpc/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 
 /** An incomplete line is buffered up to this size. containerd splits lines at 16 KiB. */
 export const MAX_LINE_BYTES = 1024 * 1024;

@@ -3,7 +3,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DataSchema } from "../../../proto/gen/talos/common_pb.ts";
-import { decodeMessage, encodeMessage } from "../../../rpc/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import { MAX_LINE_BYTES, redactLog } from "./log_lines.ts";
 
 async function pass(log: Buffer, size: number): Promise<Buffer> {

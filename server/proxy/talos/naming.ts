@@ -9,10 +9,10 @@
 
 import { Buffer } from "node:buffer";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { EmptySchema } from "../../../proto/gen/talos/common_pb.ts";
-import { encodeMessage } from "../../../rpc/grpc/service.ts";
-import { statusOfErrorCode } from "../../../rpc/grpc/status.ts";
+import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
+import { statusOfErrorCode } from "../../../lib/rpc/grpc/status.ts";
 
 /** Adds the machine name to a streamed message. */
 export function nameMessage(message: Uint8Array, hostname: string): Uint8Array {

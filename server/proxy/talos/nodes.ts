@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findNearest } from "../../../base/nearest.ts";
-import { listedNames } from "../../../base/words.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -24,7 +24,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { namesOfMachine, plainName } from "../../../resources/machine/machine_names.ts";
-import type { Metadata } from "../../../rpc/grpc/metadata.ts";
+import type { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 
 /** A machine that a call goes to. */
 export interface Node {

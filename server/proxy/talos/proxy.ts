@@ -8,8 +8,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { redactLogLine } from "../../../link/logs/log_secrets.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import {
@@ -18,7 +18,7 @@ import {
   type RawMethod,
   rawService,
   type Service,
-} from "../../../rpc/grpc/service.ts";
+} from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { knownTokens } from "../../join/known_tokens.ts";
 import type { MachineConnections } from "./connections.ts";

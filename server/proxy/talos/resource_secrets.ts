@@ -7,11 +7,11 @@
  */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { REDACTED, redactParameters } from "../../../base/redact.ts";
-import { parseYaml } from "../../../lang/yaml/parse.ts";
-import { toValue } from "../../../lang/yaml/value.ts";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { REDACTED, redactParameters } from "../../../lib/base/redact.ts";
+import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
+import { toValue } from "../../../lib/lang/yaml/value.ts";
+import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../../proto/gen/cosi/meta_pb.ts";
 import {
   GetResponseSchema,
@@ -22,10 +22,10 @@ import {
 import { LayerSchema } from "../../../proto/gen/talos/resource/extensions_pb.ts";
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
 import { KernelCmdlineSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { ResourceDefinition } from "../../../resources/system/meta.ts";
-import { type CallOptions, type Channel, createClient } from "../../../rpc/client.ts";
-import { decodeMessage, encodeMessage } from "../../../rpc/grpc/service.ts";
+import { type CallOptions, type Channel, createClient } from "../../../lib/rpc/client.ts";
+import { decodeMessage, encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 
 /** Types that Talos shows to readers although they contain secrets, and the kind of secret. */
 const WITHHELD: ReadonlyMap<string, string> = new Map([

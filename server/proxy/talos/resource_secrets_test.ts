@@ -5,7 +5,7 @@ import { ListResponseSchema, WatchResponseSchema } from "../../../proto/gen/cosi
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
 import { CACHED_TYPES } from "../../../resources/talos_cache/cached_types.ts";
 import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
-import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import { cleanResources } from "./resource_secrets.ts";
 
 const decoder = new TextDecoder();

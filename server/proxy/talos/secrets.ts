@@ -11,7 +11,7 @@
 
 import { Buffer } from "node:buffer";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { SHORTEST_KNOWN } from "../../../link/logs/log_secrets.ts";
 import {
   GetRequestSchema,
@@ -20,8 +20,8 @@ import {
 } from "../../../proto/gen/cosi/resource_pb.ts";
 import { HealthCheckRequestSchema } from "../../../proto/gen/talos/cluster_pb.ts";
 import { CopyRequestSchema, ReadRequestSchema } from "../../../proto/gen/talos/machine_pb.ts";
-import type { CallOptions, Channel } from "../../../rpc/client.ts";
-import { decodeRequest, encodeMessage, mapStream } from "../../../rpc/grpc/service.ts";
+import type { CallOptions, Channel } from "../../../lib/rpc/client.ts";
+import { decodeRequest, encodeMessage, mapStream } from "../../../lib/rpc/grpc/service.ts";
 import { redactLog, redactRecord } from "./log_lines.ts";
 import { NO_FILES } from "./methods.ts";
 import { cleanResources, refuseSecretType, repeatsPatches } from "./resource_secrets.ts";

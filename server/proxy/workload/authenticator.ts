@@ -22,12 +22,12 @@ import type { Confirmations } from "../../../access/sign_in/confirmations.ts";
 import { findSession, findSessionByHash } from "../../../access/sign_in/sessions.ts";
 import { auditSignIn, type SignInContext } from "../../../access/sign_in/site.ts";
 import { hashOf, newToken, Tickets } from "../../../access/sign_in/tickets.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { ExposedService } from "../../../resources/kubernetes/services.ts";
 import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import type { HttpReply, HttpRequest } from "../../../rpc/http1/routes.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest } from "../../../lib/rpc/http1/routes.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 
 /** The path on the API's host that grants access to a service. */

@@ -2,8 +2,8 @@
 
 /** Filters the headers and cookies between a browser and an exposed service. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { findField, type RequestHead } from "../../../lib/rpc/http1/head.ts";
 import { upgradeOf } from "../http/exchange.ts";
 
 const DROPPED =

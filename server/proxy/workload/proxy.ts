@@ -9,23 +9,23 @@
 
 import { Buffer } from "node:buffer";
 import { STATUS_CODES } from "node:http";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, type ErrorCode, formatError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
-import type { KubernetesDialer } from "../../../kubernetes/caller.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, type ErrorCode, formatError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import type { KubernetesDialer } from "../../../adapters/kubernetes/caller.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import {
   findField,
   formatHead,
   hasToken,
   malformed,
   type RequestHead,
-} from "../../../rpc/http1/head.ts";
-import type { StreamListener } from "../../../rpc/stream/stream.ts";
-import { writeAll } from "../../../rpc/stream/write_all.ts";
+} from "../../../lib/rpc/http1/head.ts";
+import type { StreamListener } from "../../../lib/rpc/stream/stream.ts";
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import { type ProxyClient, ProxyClients } from "../http/clients.ts";
 import { exchange } from "../http/exchange.ts";
 import { Peer } from "../http/peer.ts";

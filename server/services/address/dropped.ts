@@ -2,9 +2,9 @@
 
 /** Warns at each start while machines depend on a join URL that the server no longer serves. @module */
 
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
 

@@ -2,10 +2,10 @@
 
 /** Finds the machines that depend on an address of the server other than the advertised one. @module */
 
-import { Slicer } from "../../../base/slicer.ts";
+import { Slicer } from "../../../lib/base/slicer.ts";
 import { plainJoinUrl } from "../../../resources/talos/kernel_arguments.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
-import { formatMachineApiUrl } from "../../../lang/config/address.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { formatMachineApiUrl } from "../../../lib/lang/config/address.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
   ANNOTATION_JOINED_AT,

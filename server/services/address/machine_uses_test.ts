@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { createResource } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { createResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_JOINED_AT, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";

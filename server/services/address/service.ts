@@ -2,9 +2,9 @@
 
 /** The gRPC service that lists what still uses a former address of the server. @module */
 
-import type { StateView } from "../../../cosi/typed.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { AddressService } from "../../../proto/gen/batuta/address_pb.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { FormerUrls } from "../../api/former_urls.ts";
 import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";

@@ -8,14 +8,19 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { FindArchive } from "../../../backups/archive.ts";
-import { type Clock, earliestMs, latestMs } from "../../../base/clock.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { periodic, type Reconciler } from "../../../cosi/engine/reconciler.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { FindArchive } from "../../../adapters/backups/archive.ts";
+import { type Clock, earliestMs, latestMs } from "../../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { periodic, type Reconciler } from "../../../lib/cosi/engine/reconciler.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import {
+  listResources,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../../lib/cosi/typed.ts";
 import { DeletedCluster, EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
 import {
   EtcdBackupS3Config,

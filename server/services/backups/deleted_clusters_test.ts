@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { createArchives } from "../../../backups/archive.ts";
-import { backupOf, fakeSnapshot } from "../../../backups/testing.ts";
-import { silentLogger as log } from "../../../base/log.ts";
-import { createWrongClock } from "../../../base/testing_wrong_clock.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { createArchives } from "../../../adapters/backups/archive.ts";
+import { backupOf, fakeSnapshot } from "../../../adapters/backups/testing.ts";
+import { silentLogger as log } from "../../../lib/base/log.ts";
+import { createWrongClock } from "../../../lib/base/testing_wrong_clock.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import {
   DeletedCluster,
   EtcdBackupEncryption,

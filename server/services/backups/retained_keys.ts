@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { FindArchive } from "../../../backups/archive.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import type { FindArchive } from "../../../adapters/backups/archive.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupEncryption, EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
 import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 

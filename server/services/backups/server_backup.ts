@@ -13,12 +13,12 @@
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { create } from "@bufbuild/protobuf";
-import type { Archive } from "../../../backups/archive.ts";
-import type { Chunks } from "../../../backups/chunks.ts";
-import { CodedError, ifExists } from "../../../base/errors.ts";
-import { VERSION } from "../../../base/version.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Archive } from "../../../adapters/backups/archive.ts";
+import type { Chunks } from "../../../adapters/backups/chunks.ts";
+import { CodedError, ifExists } from "../../../lib/base/errors.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { ServerBackupPart_FileSchema } from "../../../proto/gen/batuta/durability_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Config as ServerIdentity } from "../../../resources/link/join_config.ts";

@@ -8,12 +8,12 @@
  */
 
 import { equals, fromBinary } from "@bufbuild/protobuf";
-import type { FindArchive } from "../../../backups/archive.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { listResources, peekResource, removeResource } from "../../../cosi/typed.ts";
+import type { FindArchive } from "../../../adapters/backups/archive.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { listResources, peekResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { KubernetesToken } from "../../../resources/kubernetes/session.ts";

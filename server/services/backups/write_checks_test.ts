@@ -2,17 +2,17 @@
 
 import { deepStrictEqual, rejects, throws } from "node:assert/strict";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
-import { createArchives } from "../../../backups/archive.ts";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { draftOf, newMetadata } from "../../../cosi/typed.ts";
+import { createArchives } from "../../../adapters/backups/archive.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import { withBackupChecks } from "./write_checks.ts";
 
 const CALLER = { path: "", metadata: new Metadata(), remoteAddress: "127.0.0.1", remotePort: 1 };

@@ -7,14 +7,14 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   rejoinSchematic,
   withoutJoinToken,
 } from "../../../controllers/config/image/rejoin_schematic.ts";
 import { findExtensions } from "../../../resources/talos/renamed_extensions.ts";
 import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
-import type { BundledSchematic } from "../../../registry/description.ts";
+import type { BundledSchematic } from "../../../adapters/registry/description.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 import type { FactoryLists, ImageFactory } from "../../api/schematics.ts";

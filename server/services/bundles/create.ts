@@ -3,8 +3,8 @@
 /** Creates an offline bundle on a connected host, which needs no server. @module */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
 import {
   namesSchematic,
   PLAIN_SCHEMATIC,
@@ -13,11 +13,11 @@ import {
   bootFileName,
   type Distribution,
   kubernetesRepository,
-} from "../../../lang/distribution.ts";
-import { installerTemplateOf } from "../../../lang/template/installer.ts";
-import { writeArchive } from "../../../registry/archive.ts";
-import { withLock, writeBlob } from "../../../registry/blobs.ts";
-import { collectFile, collectImage, type Collection } from "../../../registry/collect.ts";
+} from "../../../lib/lang/distribution.ts";
+import { installerTemplateOf } from "../../../lib/lang/template/installer.ts";
+import { writeArchive } from "../../../adapters/registry/archive.ts";
+import { withLock, writeBlob } from "../../../adapters/registry/blobs.ts";
+import { collectFile, collectImage, type Collection } from "../../../adapters/registry/collect.ts";
 import {
   BUNDLE_FORMAT,
   type BundledImage,
@@ -26,16 +26,16 @@ import {
   checkBundleName,
   type Description,
   parseDescription,
-} from "../../../registry/description.ts";
-import type { Transfer } from "../../../registry/download.ts";
-import { type Content, digestOf } from "../../../registry/manifest.ts";
-import { connectOrigins, type Endpoint } from "../../../registry/origin.ts";
+} from "../../../adapters/registry/description.ts";
+import type { Transfer } from "../../../adapters/registry/download.ts";
+import { type Content, digestOf } from "../../../adapters/registry/manifest.ts";
+import { connectOrigins, type Endpoint } from "../../../adapters/registry/origin.ts";
 import {
   formatReference,
   type ImageReference,
   parseReference,
   registryUrl,
-} from "../../../registry/reference.ts";
+} from "../../../adapters/registry/reference.ts";
 import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { connectImageFactory } from "../../api/schematics.ts";
 import { type SchematicChoice, uploadSchematics } from "./bundle_schematics.ts";

@@ -3,10 +3,10 @@
 /** Names an installer in a bundle as the server names it in machine configurations. @module */
 
 import { installImage } from "../../../controllers/config/install/install_image.ts";
-import type { ImageSources } from "../../../lang/distribution.ts";
-import { installerTemplateOf } from "../../../lang/template/installer.ts";
-import type { BundledInstaller } from "../../../registry/description.ts";
-import { formatReference, parseReference } from "../../../registry/reference.ts";
+import type { ImageSources } from "../../../lib/lang/distribution.ts";
+import { installerTemplateOf } from "../../../lib/lang/template/installer.ts";
+import type { BundledInstaller } from "../../../adapters/registry/description.ts";
+import { formatReference, parseReference } from "../../../adapters/registry/reference.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 
 export function installerName(

@@ -4,17 +4,17 @@
 
 import { Buffer } from "node:buffer";
 import { z } from "zod";
-import { CodedError } from "../../../base/errors.ts";
-import { Secret } from "../../../base/redact.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Secret } from "../../../lib/base/redact.ts";
 import { PLAIN_SCHEMATIC } from "../../../controllers/config/install/install_image.ts";
 import {
   type Descriptor,
   listContents,
   MANIFEST_TYPES,
   parseJson,
-} from "../../../registry/manifest.ts";
-import { connectOrigins, readSmallBody } from "../../../registry/origin.ts";
-import { parseReference, registryUrl } from "../../../registry/reference.ts";
+} from "../../../adapters/registry/manifest.ts";
+import { connectOrigins, readSmallBody } from "../../../adapters/registry/origin.ts";
+import { parseReference, registryUrl } from "../../../adapters/registry/reference.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { installerName } from "./installer_name.ts";
 

@@ -2,9 +2,9 @@
 
 /** Decides which versions of the imported bundles the server offers to clusters. @module */
 
-import { type ImageSources, kubernetesRepository } from "../../../lang/distribution.ts";
-import type { Catalogue } from "../../../registry/catalogue.ts";
-import { parseReference } from "../../../registry/reference.ts";
+import { type ImageSources, kubernetesRepository } from "../../../lib/lang/distribution.ts";
+import type { Catalogue } from "../../../adapters/registry/catalogue.ts";
+import { parseReference } from "../../../adapters/registry/reference.ts";
 import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import type { OfferedVersion } from "../../config/parse_config.ts";
 import { installerName } from "./installer_name.ts";

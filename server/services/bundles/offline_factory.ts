@@ -8,13 +8,13 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { CodedError } from "../../../base/errors.ts";
-import { shellWord } from "../../../base/shell.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { shellWord } from "../../../lib/base/shell.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
 import type { SchematicPort } from "../../../controllers/config/image/schematic_change.ts";
 import { schematicContent, schematicParts, treeOf } from "../../../talos/config/schematic_text.ts";
 import { PLAIN_SCHEMATIC } from "../../../controllers/config/install/install_image.ts";
-import type { Catalogue } from "../../../registry/catalogue.ts";
+import type { Catalogue } from "../../../adapters/registry/catalogue.ts";
 import { isReservedKernelArgument } from "../../../resources/talos/upgrade_rules.ts";
 import type { FactoryLists, ImageFactory } from "../../api/schematics.ts";
 

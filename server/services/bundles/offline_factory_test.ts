@@ -2,11 +2,11 @@
 
 import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
 import { changeSchematic } from "../../../talos/config/schematic_text.ts";
-import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
-import { buildCatalogue } from "../../../registry/catalogue.ts";
-import type { Description } from "../../../registry/description.ts";
-import { digestOf, OCI_INDEX } from "../../../registry/manifest.ts";
-import { formatReference } from "../../../registry/reference.ts";
+import { DISTRIBUTIONS } from "../../../lib/lang/distribution.ts";
+import { buildCatalogue } from "../../../adapters/registry/catalogue.ts";
+import type { Description } from "../../../adapters/registry/description.ts";
+import { digestOf, OCI_INDEX } from "../../../adapters/registry/manifest.ts";
+import { formatReference } from "../../../adapters/registry/reference.ts";
 import { offersOf } from "./offers.ts";
 import { offlineFactory } from "./offline_factory.ts";
 import { parseSystemImages } from "./system_images.ts";

@@ -2,10 +2,10 @@
 
 /** The gRPC service that describes the imported bundles. @module */
 
-import { DISTRIBUTIONS } from "../../../lang/distribution.ts";
+import { DISTRIBUTIONS } from "../../../lib/lang/distribution.ts";
 import { BundleService } from "../../../proto/gen/batuta/bundle_pb.ts";
-import type { BundleStore } from "../../../registry/store.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { BundleStore } from "../../../adapters/registry/store.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Config } from "../../config/parse_config.ts";
 
 const OVERRIDES = [
@@ -28,7 +28,7 @@ function createOptionsOf({ images }: Config, joinUrl: string): string[] {
 
 /** A server without a registry never loads its code. */
 async function describe({ bundles, catalogue }: BundleStore, { images }: Config) {
-  const { sizeOfBundle } = await import("../../../registry/description.ts");
+  const { sizeOfBundle } = await import("../../../adapters/registry/description.ts");
   const { describeOffers } = await import("./offers.ts");
   return {
     ...describeOffers(catalogue, images),

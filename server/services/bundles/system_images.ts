@@ -2,13 +2,13 @@
 
 /** Finds the images whose versions are built into a Talos release, such as etcd and CoreDNS. @module */
 
-import { readAtMost } from "../../../base/bytes.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { decodeText } from "../../../lang/text_encoding.ts";
-import { readChunks } from "../../../registry/blobs.ts";
-import { type Transfer, withRetries } from "../../../registry/download.ts";
-import { readSmallBody, request } from "../../../registry/origin.ts";
-import { type ImageReference, parseReference } from "../../../registry/reference.ts";
+import { readAtMost } from "../../../lib/base/bytes.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { decodeText } from "../../../lib/lang/text_encoding.ts";
+import { readChunks } from "../../../adapters/registry/blobs.ts";
+import { type Transfer, withRetries } from "../../../adapters/registry/download.ts";
+import { readSmallBody, request } from "../../../adapters/registry/origin.ts";
+import { type ImageReference, parseReference } from "../../../adapters/registry/reference.ts";
 
 /** The notes of each upstream release end with the output of `talosctl image k8s-bundle`. */
 export const RELEASE_NOTES =

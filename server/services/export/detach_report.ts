@@ -2,9 +2,9 @@
 
 /** Finds what would stop working if a cluster were detached from the server. @module */
 
-import { sh } from "../../../base/shell.ts";
-import type { Metadata, Resource } from "../../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { backupIntervalMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMove } from "../../../resources/cluster/handover.ts";

@@ -3,11 +3,11 @@
 /** The checks that a detach and a move share: nothing else may be acting on the cluster. @module */
 
 import { createHash } from "node:crypto";
-import { sh } from "../../../base/shell.ts";
-import { Slicer } from "../../../base/slicer.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { Slicer } from "../../../lib/base/slicer.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -4,7 +4,7 @@
 
 import { changeSchematic, schematicParts } from "../../../talos/config/schematic_text.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigPatch,

@@ -3,12 +3,12 @@
 /** The gRPC service that hands out a cluster's secrets and configurations to an Admin. @module */
 
 import { refuseBearer } from "../../../access/permissions/bearer_limits.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { Slicer } from "../../../base/slicer.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { formatHostPort } from "../../../lang/host_port.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { Slicer } from "../../../lib/base/slicer.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import { ClusterExportService } from "../../../proto/gen/batuta/export_pb.ts";
 import type { MachineStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -19,8 +19,8 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { detachConfig, type ServerServices } from "../../../talos/config/detach.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

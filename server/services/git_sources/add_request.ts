@@ -3,9 +3,9 @@
 /** Converts the request that adds or replaces a git source to a spec and its secrets. @module */
 
 import { randomBytes } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { AddGitSourceRequest } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId, originOf } from "../../../resources/config/credentials.ts";

@@ -2,9 +2,9 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { AddGitSourceRequestSchema } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { readAddRequest } from "./add_request.ts";

@@ -3,7 +3,7 @@
 // Tests which files a git source reads, and that a file it no longer reads is no silent deletion.
 
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { startSourceFleet, templateOf } from "./testing_fleet.ts";
 

@@ -2,18 +2,18 @@
 
 /** The gRPC service that writes GitSource resources and starts syncs. Only Admins may call it. @module */
 
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 import {
   requestsOf,
   type SyncRequests,
 } from "../../../controllers/fleet/git_sources/sync_requests.ts";
-import type { Runtime } from "../../../cosi/engine/runtime.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
-import { parseHostKeys } from "../../../git/remote.ts";
+import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
+import { parseHostKeys } from "../../../adapters/git/remote.ts";
 import {
   GitSourceService,
   type SyncGitSourceRequest,
@@ -22,7 +22,7 @@ import { originOf } from "../../../resources/config/credentials.ts";
 import { GitSource, intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
 import { getNamed, removeNamed } from "../../changes/named.ts";
@@ -93,8 +93,10 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
   return implementService(GitSourceService, {
     async add(request, call) {
       const { name, credentials: { sshPrivateKey, ageKey } = {} } = request;
-      if (sshPrivateKey) await (await import("../../../git/ssh.ts")).checkPrivateKey(sshPrivateKey);
-      if (ageKey) await (await import("../../../lang/sops/decrypt.ts")).parseAgeKeys(ageKey);
+      if (sshPrivateKey) {
+        await (await import("../../../adapters/git/ssh.ts")).checkPrivateKey(sshPrivateKey);
+      }
+      if (ageKey) await (await import("../../../lib/lang/sops/decrypt.ts")).parseAgeKeys(ageKey);
       const { spec, secrets, webhookSecret } = readAddRequest(state, request);
       await retryOnConflict(async () => {
         const stored = peekResource(state, GitSource, name)?.metadata;

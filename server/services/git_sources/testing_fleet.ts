@@ -3,11 +3,11 @@
 /** A git source with its commits in memory, whose clusters are played by the test. @module */
 
 import { ok } from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
-import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
-import { commitOf } from "../../../git/testing_checkout.ts";
+import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
+import { commitOf } from "../../../adapters/git/testing_checkout.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";

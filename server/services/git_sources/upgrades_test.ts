@@ -4,7 +4,12 @@
 
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { enrol } from "../../../access/accounts/testing.ts";
-import { peekResource, putResource, removeResource, replaceResource } from "../../../cosi/typed.ts";
+import {
+  peekResource,
+  putResource,
+  removeResource,
+  replaceResource,
+} from "../../../lib/cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { versionOwnerOf } from "../../../resources/cluster/field_owner.ts";

@@ -8,13 +8,13 @@
  */
 
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId } from "../../../resources/config/credentials.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
-import type { HttpRequest, HttpRoutes } from "../../../rpc/http1/routes.ts";
+import type { HttpRequest, HttpRoutes } from "../../../lib/rpc/http1/routes.ts";
 import { headerOf } from "../../api/browsers.ts";
 import { textReply } from "../../api/http.ts";
 

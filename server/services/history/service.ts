@@ -8,10 +8,10 @@
  */
 
 import { create, type DescMessage, fromBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { redactLogLine } from "../../../link/logs/log_secrets.ts";
 import type { MachineStore } from "../../../link/logs/machine_store.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
@@ -19,7 +19,7 @@ import { satisfies } from "../../../resources/auth/roles.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { type Decompress, encodeYamlSpec } from "../../../resources/yaml_spec.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { describeEvent } from "../../changes/history/event_text.ts";

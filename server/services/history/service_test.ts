@@ -2,18 +2,18 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { refOf } from "../../../cosi/resource.ts";
-import { poll } from "../../../cosi/testing_until.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { poll } from "../../../lib/cosi/testing_until.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { HistoryService, PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { grant, startAuthTestServer, type TestClient } from "../../api/testing_auth_server.ts";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { ChangeHistory } from "../../changes/history/change_history.ts";
 import { KEPT_TYPES, withRecording } from "../../changes/history/recording.ts";
 import { createHistoryService } from "./service.ts";

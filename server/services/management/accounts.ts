@@ -19,12 +19,12 @@ import {
 } from "../../../access/accounts/users.ts";
 import type { AuditAction } from "../../../access/audit/event.ts";
 import { type CheckedKey, readPgpKey } from "../../../access/signature/public_key.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { showText } from "../../../lang/yaml/shown.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { showText } from "../../../lib/lang/yaml/shown.ts";
 import { showKeys, showLastActive } from "../../../resources/auth/activity.ts";
 import {
   Identity,
@@ -36,7 +36,7 @@ import {
 import { identityOf, kindOf, localPartOf, nameOf } from "../../../resources/auth/names.ts";
 import { parseRole, type Role } from "../../../resources/auth/roles.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 

@@ -10,8 +10,8 @@ import { toJson } from "@bufbuild/protobuf";
 import type { AuditLog } from "../../../access/audit/log.ts";
 import { type AuditQuery, followLog, followStart, searchLog } from "../../../access/audit/read.ts";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   AuditLogEventType,
   AuditLogOrderByDir,

@@ -9,9 +9,9 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { refuseBearer } from "../../../access/permissions/bearer_limits.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterTaint } from "../../../resources/cluster/cluster_statuses.ts";
@@ -19,7 +19,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import { type Bundle, bundleFromJson } from "../../../talos/config/secrets/bundle.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 

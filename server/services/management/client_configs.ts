@@ -2,11 +2,11 @@
 
 /** Generates the talosconfig and omniconfig files for `talosctl` and `omnictl`. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import {
   CLIENT_LIFETIME_MS,
   issueTalosClientCertificate,

@@ -8,14 +8,14 @@
  */
 
 import { create, toJson } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { limitConcurrency } from "../../../base/concurrency_limit.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { draftOf, listResources, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { draftOf, listResources, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import { secureRandom } from "../../../link/addresses.ts";
 import { JoinTokenSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";

@@ -9,10 +9,10 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type IssuerOptions, OUT_OF_BAND } from "../../../access/issuer/oidc.ts";
 import type { TokenRequest, Tokens } from "../../../access/issuer/tokens.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { formatHostPort } from "../../../lang/host_port.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import type { KubeconfigRequest } from "../../../proto/gen/omni/management_pb.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import {
   type KubeconfigInput,

@@ -4,15 +4,15 @@
 
 import type { TokenRequest, Tokens } from "../../../access/issuer/tokens.ts";
 import { tokenIdOf } from "../../../access/signature/bearer.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   KubernetesTokenService,
   type KubernetesTokenSpec,
 } from "../../../proto/gen/batuta/kubernetes_pb.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { requireGroups } from "../../proxy/kubernetes/admission.ts";
 

@@ -8,8 +8,8 @@
  */
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   BOOTSTRAP_DRY_RUN,
   readBootstrapManifests,
@@ -22,12 +22,12 @@ import {
 import { readMembers } from "../../../controllers/kubernetes/upgrade/members.ts";
 import { checkUpgrade } from "../../../controllers/kubernetes/upgrade/pre_checks.ts";
 import { clusterLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
-import type { Reader } from "../../../cosi/reader.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
-import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
-import type { ObjectOutcome, SyncOptions } from "../../../kubernetes/manifests/sync.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { ClusterWatches } from "../../../adapters/kubernetes/cluster_watches.ts";
+import type { ManifestApi } from "../../../adapters/kubernetes/manifests/manifest_api.ts";
+import type { ObjectOutcome, SyncOptions } from "../../../adapters/kubernetes/manifests/sync.ts";
 import {
   type KubernetesSyncManifestRequest,
   KubernetesSyncManifestResponse_ResponseType as ResponseType,
@@ -38,7 +38,7 @@ import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ManagementHandlers } from "../../api/management.ts";

@@ -8,14 +8,14 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { compareNames, listedNames } from "../../../base/words.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import { bootFileName } from "../../../lang/distribution.ts";
-import { parseVersion } from "../../../lang/version.ts";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { compareNames, listedNames } from "../../../lib/base/words.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { bootFileName } from "../../../lib/lang/distribution.ts";
+import { parseVersion } from "../../../lib/lang/version.ts";
+import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import {
   type BootAssetURLRequest,
   BootAssetURLRequest_BootAssetKind as AssetKind,

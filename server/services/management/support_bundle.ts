@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { GetSupportBundleRequest } from "../../../proto/gen/omni/management_pb.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { checkUserPatch } from "../../../talos/config/patch/forbidden.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 

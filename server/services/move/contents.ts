@@ -4,10 +4,15 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { VERSION } from "../../../base/version.ts";
-import { refOf, type ResourceType } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import {
+  listResources,
+  peekResource,
+  selectionOf,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
 import {
   type ClusterMoveSpec,
   ClusterMoveSpec_Phase as Phase,

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { targetOf } from "../../../controllers/shared/talos_target.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { MoveMachineRequest } from "../../../proto/gen/batuta/move_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -10,10 +10,10 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   listResources,
   peekResource,
@@ -21,7 +21,7 @@ import {
   removeResource,
   replaceResource,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import {
   AdvanceMoveRequest_Step as Step,
   type ClusterMoveSpec,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { AdvanceMoveRequest_Step as Step } from "../../../proto/gen/batuta/move_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -2,17 +2,17 @@
 
 /** Stores an arriving cluster as a locked import. A repeated call writes what is missing. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   decoded,
   listResources,
   peekResource,
   putResource,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import type { MovedCluster } from "../../../proto/gen/batuta/move_pb.ts";
 import { adoptionTokenName } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -3,10 +3,15 @@
 /** The reasons to refuse a move or a detach. @module */
 
 import assert from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import {
+  type Content,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterImportStatus, ClusterMove } from "../../../resources/cluster/handover.ts";

@@ -2,9 +2,9 @@
 
 /** Compares the server settings that apply to a cluster, and do not move with it. @module */
 
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { followsDefault } from "../../../controllers/clusters/backup/schedule.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { MovedCluster, PinnedSettings } from "../../../proto/gen/batuta/move_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isSameSources, sourcesOf } from "../../../resources/cluster/image_sources.ts";

@@ -4,9 +4,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import { refuseBearer } from "../../../access/permissions/bearer_limits.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { createKeyedLock } from "../../../base/keyed_lock.ts";
-import { listResources, peekResource, putResource, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
+import {
+  listResources,
+  peekResource,
+  putResource,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
 import {
   AdvanceMoveRequest_Step as Step,
   ClusterMoveService,
@@ -25,8 +30,8 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";
 import { admitExport, type ExportOptions } from "../export/service.ts";
 import { taintCluster } from "../management/break_glass.ts";

@@ -2,10 +2,10 @@
 
 /** Finds why a cluster cannot leave this server without an outage, and what stays behind. @module */
 
-import { sh } from "../../../base/shell.ts";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -3,11 +3,11 @@
 /** Finds why this server cannot take a cluster over. @module */
 
 import { equals } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { VERSION } from "../../../base/version.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { MovedCluster } from "../../../proto/gen/batuta/move_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -4,10 +4,10 @@
 
 import { create, equals, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { listResources, newMetadata, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { listResources, newMetadata, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type MovedCluster,
   type MovedResource,

@@ -8,7 +8,7 @@ import { rootCertificates } from "node:tls";
 import { promisify } from "node:util";
 import MailComposer from "nodemailer/lib/mail-composer";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { type Delivery, hostOf } from "./delivery.ts";
 import { linkOf, textOf, titleOf } from "./text.ts";
 

@@ -3,7 +3,7 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
-import { removeResource } from "../../../cosi/typed.ts";
+import { removeResource } from "../../../lib/cosi/typed.ts";
 import {
   StagedCluster_State as ClusterState,
   StagedUpgradeSpec_Phase as StagedPhase,

@@ -4,9 +4,9 @@
 
 import { Buffer } from "node:buffer";
 import { unescape } from "node:querystring";
-import { CodedError } from "../../../base/errors.ts";
-import { createHttpClient, fetchStream } from "../../../base/http_client.ts";
-import { VERSION } from "../../../base/version.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createHttpClient, fetchStream } from "../../../lib/base/http_client.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 
 /** A request to a target. */
 export interface JsonRequest {

@@ -10,8 +10,8 @@ import {
 } from "../../../controllers/fleet/notifications/findings.ts";
 import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import { isSilenced } from "../../../controllers/fleet/notifications/routing.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   ListNotificationsReplySchema,
   type NotificationSilenceSpec,

@@ -2,11 +2,11 @@
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { MINUTE, TestSite } from "./testing.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { seeds } from "../../../base/testing_seed.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, removeResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { seeds } from "../../../lib/base/testing_seed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

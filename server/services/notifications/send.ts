@@ -2,9 +2,9 @@
 
 /** Sends a message to any type of target, with a timeout, and removes credentials from errors. @module */
 
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, detailOf, formatError } from "../../../base/errors.ts";
-import { REDACTED } from "../../../base/redact.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, detailOf, formatError } from "../../../lib/base/errors.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
 import type { Send } from "../../../controllers/fleet/notifications/delivery.ts";
 import { plainLine } from "../../../controllers/fleet/notifications/findings.ts";
 import { originOf } from "../../../resources/config/credentials.ts";

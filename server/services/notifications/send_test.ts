@@ -3,14 +3,14 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { Webhook } from "standardwebhooks";
-import { systemClock } from "../../../base/clock.ts";
-import { detailOf, formatError } from "../../../base/errors.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { detailOf, formatError } from "../../../lib/base/errors.ts";
 import { configOf } from "../../../controllers/fleet/notifications/generated_spec.ts";
 import {
   NotificationMessageSpecSchema,
   NotificationSettingsSchema,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { createAuthority, issue } from "../../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../../lib/rpc/stream/testing_certificates.ts";
 import { alertOf } from "../../../controllers/fleet/notifications/findings.ts";
 import { targetOf } from "../../../resources/notifications/settings.ts";
 import type { Settings } from "./testing.ts";

@@ -4,27 +4,27 @@
 
 import { create, equals } from "@bufbuild/protobuf";
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { createKeyedLock } from "../../../base/keyed_lock.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { sh } from "../../../base/shell.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import type { Scan } from "../../../controllers/fleet/alerts/scan.ts";
 import {
   configOf,
   generatedPrefixOf,
 } from "../../../controllers/fleet/notifications/generated_spec.ts";
 import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   draftOf,
   listResources,
   newMetadata,
   peekResource,
   removeResource,
-} from "../../../cosi/typed.ts";
-import { printDuration } from "../../../lang/duration.ts";
+} from "../../../lib/cosi/typed.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import {
   type AddNotificationTargetRequest,
   ListNotificationsReplySchema,
@@ -48,7 +48,7 @@ import {
   targetOf,
   urlOf,
 } from "../../../resources/notifications/settings.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { untilFound } from "../../api/following.ts";
 import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
 import { getNamed, removeNamed } from "../../changes/named.ts";

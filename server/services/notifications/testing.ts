@@ -3,18 +3,18 @@
 /** The controllers of notifications on a virtual clock with the real scan, and the resources that their tests write. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { virtualClock } from "../../../base/testing_clock.ts";
+import { virtualClock } from "../../../lib/base/testing_clock.ts";
 import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
 import { configOf } from "../../../controllers/fleet/notifications/generated_spec.ts";
 import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import { silenceStatusController } from "../../../controllers/fleet/notifications/silence_status.ts";
 import { targetStatusController } from "../../../controllers/fleet/notifications/target_status.ts";
-import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { untilIdle } from "../../../cosi/testing_until.ts";
-import { type Content, peekResource, putResource } from "../../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { untilIdle } from "../../../lib/cosi/testing_until.ts";
+import { type Content, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import {
   type NotificationMessageSpec,
   NotificationSettingsSchema,

@@ -8,7 +8,7 @@ import {
   servesApi,
 } from "../../../controllers/safety/health/checks.ts";
 import { createHealthGate } from "../../../controllers/safety/health/gate.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { healthReaderOf } from "./health.ts";

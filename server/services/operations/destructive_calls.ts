@@ -20,9 +20,9 @@ import {
   type Disk,
   StorageService,
 } from "../../../proto/gen/talos/storage_pb.ts";
-import type { Channel } from "../../../rpc/channel.ts";
-import { createClient } from "../../../rpc/client.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { Cleared } from "../../../talos/target.ts";
 import type { MachineConnections } from "../../proxy/talos/connections.ts";
 import type { TalosProxy } from "../../proxy/talos/proxy.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { Disk } from "../../../proto/gen/talos/storage_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import {

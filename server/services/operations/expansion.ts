@@ -2,7 +2,7 @@
 
 /** The result of translating an operation into the changes of a change set. @module */
 
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 

@@ -4,8 +4,8 @@
 
 import { TOLERABLE_CHECKS } from "../../../controllers/safety/health/checks.ts";
 import type { HealthGate, HealthReader } from "../../../controllers/safety/health/gate.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { decoded, listResources, peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { type Operation, refusal } from "./operation.ts";
 

@@ -8,10 +8,10 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { sh } from "../../../base/shell.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { checkDisks, chooseInstallDisk } from "../../../controllers/config/install/install_disk.ts";
 import {
   FIRST_WITH_INSTALL_CALL,
@@ -21,15 +21,15 @@ import { PRESENT_STATUS } from "../../../controllers/machines/inventory/present_
 import { LIVE_STATUS } from "../../../controllers/shared/live_status.ts";
 import { BOOT } from "../../../controllers/shared/talos_target.ts";
 import { whyUnfit } from "../../../controllers/lifecycle/upgrade/fitness.ts";
-import { readInputs } from "../../../cosi/inputs.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   createResource,
   listResources,
   peekResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
-import { talosMinor } from "../../../lang/version.ts";
+} from "../../../lib/cosi/typed.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_STATIC_MACHINE } from "../../../resources/labels.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { draftOf, listResources, peekResource } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,

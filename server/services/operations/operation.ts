@@ -6,16 +6,16 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { SurveyPort } from "../../../controllers/safety/etcd/survey.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { HealthPorts } from "../../../controllers/safety/health/gate.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
 import type { ClearedMachine, DestructiveCalls, MachineAccess } from "./destructive_calls.ts";

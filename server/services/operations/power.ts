@@ -6,10 +6,10 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

@@ -2,10 +2,10 @@
 
 /** Passes users' power-on and power-off requests to a static provider. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, replaceResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   InfraMachineConfigSpec_MachinePowerState as Power,

@@ -6,16 +6,16 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   draftOf,
   listResources,
   newMetadata,
   peekResource,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,

@@ -8,13 +8,13 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import type { NodeReference } from "../../../controllers/safety/disruption/drain.ts";
 import { identifyDisk, isDataDisk } from "../../../controllers/lifecycle/removal/data_disks.ts";
 import { targetOf } from "../../../controllers/shared/talos_target.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { draftOf } from "../../../cosi/typed.ts";
+import { draftOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetSpec_MachineAllocation_Type as Allocation } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -17,7 +17,7 @@ import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_LEAVE_FIRST } from "../../../resources/labels.ts";
 import { AUTOSCALER_PREFIX, readAutoscaling } from "../../../resources/provider/autoscaling.ts";
 import { type Instance, instancesOf } from "../../../resources/provider/set_instances.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { type ClusterFacts, membersOf, refusalOfSet, type SetResource } from "./scale_facts.ts";
 
 function listInstances({ members, requests }: ClusterFacts, set: SetResource): Instance[] {

@@ -2,13 +2,13 @@
 
 /** Computes the change that reverts a change of the history. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { isAs, revertOf } from "../../../controllers/shared/revert.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
 import type { Expansion } from "./expansion.ts";
 

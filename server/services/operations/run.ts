@@ -10,12 +10,12 @@
  */
 
 import { create, equals } from "@bufbuild/protobuf";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { createKeyedLock } from "../../../base/keyed_lock.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { notFound } from "../../../cosi/state/rules.ts";
-import { draftOf, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { notFound } from "../../../lib/cosi/state/rules.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   type ApplyChangesReply,
   ApplyChangesReplySchema,
@@ -26,8 +26,8 @@ import { ActionSchema, type Change, ChangeSchema } from "../../../proto/gen/batu
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { clusterOfRisk, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
 import { getReadable, type HistorySources } from "../../changes/history/readable.ts";
 import { createFilteredView, readRef } from "../../view/filtered_view.ts";

@@ -3,14 +3,14 @@
 /** Computes the changes that scale a cluster, or move workers between its sets. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { parseMachineId } from "../../../base/ids.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
 import {
   inLeavingOrder,
   type SetMember,
 } from "../../../controllers/clusters/allocation/members.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
-import { draftOf, newMetadata } from "../../../cosi/typed.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { ScaleOperation } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../../proto/gen/omni/specs_pb.ts";
@@ -26,8 +26,12 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import { claimNamed, type Inventory, pickFree } from "../../../templates/free_machines.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import {
+  claimNamed,
+  type Inventory,
+  pickFree,
+} from "../../../resources/templates/free_machines.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { autoscaling, resizing } from "./resize.ts";
 import { type ClusterFacts, membersOf, refusalOfSet, type SetResource } from "./scale_facts.ts";
 

@@ -2,12 +2,12 @@
 
 /** Reads what a scaling needs to know of a cluster and of the free machines. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { compareNames } from "../../../base/words.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { compareNames } from "../../../lib/base/words.ts";
 import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
 import { type SetMember, setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -15,7 +15,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import type { Inventory } from "../../../templates/free_machines.ts";
+import type { Inventory } from "../../../resources/templates/free_machines.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";

@@ -3,8 +3,8 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -7,12 +7,12 @@
  * @module
  */
 
-import { parseMachineId } from "../../../base/ids.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { createHealthGate } from "../../../controllers/safety/health/gate.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   MachineOperationService,
   type PowerRequest,
@@ -23,7 +23,7 @@ import { satisfies } from "../../../resources/auth/roles.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 import { findNodes } from "../../proxy/talos/nodes.ts";
 import { type Operation, type OperationParts, refusal } from "./operation.ts";

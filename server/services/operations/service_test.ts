@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../../base/clock.ts";
-import { draftOf, peekResource, putResource } from "../../../cosi/typed.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { draftOf, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -17,7 +17,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { createOperationService } from "./service.ts";
 

@@ -5,10 +5,10 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ok } from "node:assert/strict";
 import { enrol } from "../../../access/accounts/testing.ts";
-import { systemClock as clock } from "../../../base/clock.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { systemClock as clock } from "../../../lib/base/clock.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import {
   type ApplyChangesReply,
   RunRequestSchema,

@@ -2,11 +2,11 @@
 
 /** Computes the change of a Cluster that starts, retries or aborts an upgrade. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { oneLine } from "../../../base/words.ts";
-import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
-import { draftOf, listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { type LiveView, refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { draftOf, listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { UpgradeOperation } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
@@ -23,7 +23,7 @@ import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { matchVersion } from "../../../resources/talos/default_versions.ts";
 import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
-import { changeMessageOf } from "../../../templates/change_messages.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { viewOf } from "../../view/progress/blockers.ts";
 import type { Expansion } from "./expansion.ts";
 

@@ -7,11 +7,11 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { listUnavailable, markUnavailable } from "../../../controllers/safety/etcd/mutex.ts";
 import { type SurveyPort, trySurveyEtcd } from "../../../controllers/safety/etcd/survey.ts";
 import { targetOf } from "../../../controllers/shared/talos_target.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -25,7 +25,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import type { Operation } from "./operation.ts";
 import { AWAY_MS } from "../../../controllers/safety/disruption/timers.ts";
-import type { Reason } from "../../../base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { findQuorumRisk } from "../../../controllers/safety/etcd/quorum.ts";
 
 /** A short timeout, in ms: an operator is waiting, and a dead machine never answers. */

@@ -2,10 +2,10 @@
 
 /** The gRPC service that sets, lists and deletes write-only secrets. It never returns a value. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { SecretService, type SetSecretRequest } from "../../../proto/gen/batuta/secret_pb.ts";
 import { type Role, satisfies } from "../../../resources/auth/roles.ts";
@@ -19,8 +19,8 @@ import {
 } from "../../../resources/config/config_secret.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
 import { usersOfCredential } from "../../changes/credentials.ts";
@@ -35,7 +35,7 @@ import {
   storeSecret,
 } from "../../changes/secrets.ts";
 import { requesterOf } from "../../view/preview/trial.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 
 export interface SecretServiceOptions {
   readonly state: StateCore;

@@ -2,16 +2,16 @@
 
 import { deepStrictEqual, doesNotMatch, rejects, strictEqual } from "node:assert/strict";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { refOf } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { createResource, peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { createResource, peekResource } from "../../../lib/cosi/typed.ts";
 import { ChangePlanSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type PastChange, PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { grant, outcomeOf, startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { createSecretService } from "./service.ts";
 

@@ -8,14 +8,14 @@
  */
 
 import { refuseLimitedBearer } from "../../../access/permissions/bearer_limits.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { CodedError, type ErrorCode } from "../../../base/errors.ts";
-import { createKeyedLock } from "../../../base/keyed_lock.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { compareNames } from "../../../base/words.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
+import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { compareNames } from "../../../lib/base/words.ts";
 import { newPlan } from "../../../controllers/fleet/staged_upgrades/selection.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
   createResource,
   draftOf,
@@ -25,7 +25,7 @@ import {
   putResource,
   removeResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import {
   type CreateStagedUpgradeRequest,
   StagedCluster_State as State,
@@ -42,7 +42,7 @@ import {
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createContentChecks } from "../../api/content_checks.ts";
 import { changesOf, untilFound } from "../../api/following.ts";

@@ -3,8 +3,8 @@
 // Tests staged upgrades through their service, with accounts. The test writes the clusters' statuses.
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";

@@ -2,17 +2,17 @@
 
 /** Runs the controllers of staged upgrades, whose writes pass the real checks. @module */
 
-import { type Clock, systemClock } from "../../../base/clock.ts";
+import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import {
   type ManifestPorts,
   stagedManifestsController,
 } from "../../../controllers/fleet/staged_upgrades/manifests.ts";
 import { stagedUpgradeController } from "../../../controllers/fleet/staged_upgrades/staged_upgrade.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { startRuntime } from "../../../cosi/engine/runtime.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { untilIdle } from "../../../cosi/testing_until.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { untilIdle } from "../../../lib/cosi/testing_until.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { STAGED_UPGRADE_TYPES } from "../../../resources/staged_upgrades/catalogue.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";

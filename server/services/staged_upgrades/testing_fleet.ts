@@ -3,11 +3,11 @@
 /** A server with accounts and staged upgrades, whose clusters are played by the test. @module */
 
 import { ok } from "node:assert/strict";
-import { retryOnConflict } from "../../../base/retry.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 import type { ChangePort } from "../../../controllers/shared/change_port.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   KubernetesHealthCheckStatusSpec_State as CheckState,
@@ -25,7 +25,7 @@ import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_u
 import { checkRoundOf, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { createStagedUpgradeService } from "./service.ts";
 import { startStagedUpgrades } from "./testing.ts";

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { crc32, deflateRaw } from "node:zlib";
 import { Uint8ArrayReader, Uint8ArrayWriter, ZipWriter } from "@zip.js/zip.js/lib/zip-core.js";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 /** Without ZIP64, the file count is a 16-bit number. */
 const MAX_FILES = 65_000;

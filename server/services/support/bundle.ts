@@ -9,9 +9,9 @@
 
 import type { AuditLog } from "../../../access/audit/log.ts";
 import { searchLog } from "../../../access/audit/read.ts";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { VERSION } from "../../../base/version.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -23,7 +23,7 @@ import { Archive } from "./archive.ts";
 import { machineFiles, type MachineSources } from "./machine_files.ts";
 import type { BundleFile } from "./bundle_file.ts";
 import { redactDocuments, redactText, secretsIn } from "../../api/redaction.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import { stateFiles } from "./state_files.ts";
 
 /** The data sources of a bundle. `audit` and `config` are absent if the caller may not see them. */

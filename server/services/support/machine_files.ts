@@ -8,9 +8,9 @@
  */
 
 import { type DescMessage, type MessageShape, toJsonString } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { localId } from "../../../controllers/machines/inventory/inventory.ts";
 import { addressOf } from "../../../controllers/machines/inventory/machine.ts";
 import type { MachineStore } from "../../../link/logs/machine_store.ts";

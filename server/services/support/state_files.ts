@@ -8,10 +8,10 @@
  */
 
 import { toJson } from "@bufbuild/protobuf";
-import { REDACTED } from "../../../base/redact.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -23,7 +23,7 @@ import {
   LABEL_ITEM_ID,
   LABEL_ITEM_TYPE,
 } from "../../../resources/system/controller_wait.ts";
-import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import type { Decompressor } from "../../api/compression/dictionary.ts";
 import type { BundleFile } from "./bundle_file.ts";

@@ -8,7 +8,13 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { asText, asTree, asTrees, type Tree, valueAt } from "../../../kubernetes/objects.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
 import {
   type KubernetesEvent,
   KubernetesEventSchema,

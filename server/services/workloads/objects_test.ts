@@ -2,9 +2,9 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { toBinary } from "@bufbuild/protobuf";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { caseCount, SEED } from "../../../base/testing_seed.ts";
-import { asTree } from "../../../kubernetes/objects.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { caseCount, SEED } from "../../../lib/base/testing_seed.ts";
+import { asTree } from "../../../adapters/kubernetes/objects.ts";
 import {
   KubernetesEventSchema,
   PodDetailsSchema,

@@ -2,15 +2,15 @@
 
 /** The gRPC service that reads pods, their logs and events as the calling user. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { asText, asTree, asTrees, type Tree } from "../../../kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { asText, asTree, asTrees, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import {
   type GetPodLogRequest,
   type ListEventsRequest,
   type ListPodsRequest,
   WorkloadService,
 } from "../../../proto/gen/batuta/workloads_pb.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import {
   type CallerReadOptions,
   readAsCaller,

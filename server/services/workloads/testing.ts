@@ -2,11 +2,11 @@
 
 /** A test server with the workload service, for the cluster "one". @module */
 
-import { putResource } from "../../../cosi/typed.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { WorkloadService } from "../../../proto/gen/batuta/workloads_pb.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
 import type { CallerReadOptions } from "../../proxy/kubernetes/caller_reads.ts";
 import { createWorkloadService } from "./service.ts";

@@ -3,7 +3,7 @@
 /** Saves the usage histories of clusters, so that their charts outlast a restart. @module */
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import type { UsageRecords } from "../../../link/logs/machine_store.ts";
 import { ReportSchema } from "../../../proto/gen/batuta/usage_pb.ts";
 import type { Point } from "./history.ts";

@@ -2,7 +2,7 @@
 
 /** A rate limit on calls that several loops share. @module */
 
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 
 /** Grants calls in the order of the requests. */
 export class CallBudget {

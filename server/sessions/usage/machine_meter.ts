@@ -3,7 +3,7 @@
 /** Samples one machine, and turns its counters into rates. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { ReportSchema } from "../../../proto/gen/batuta/usage_pb.ts";
 import {
   countPods,

@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { readEtcd } from "../../../talos/usage.ts";
 import type { UsageArchive } from "./archive.ts";
 import { CallBudget } from "./budget.ts";

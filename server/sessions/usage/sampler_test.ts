@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { virtualClock } from "../../../base/testing_clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { virtualClock } from "../../../lib/base/testing_clock.ts";
 import { openMachineStore } from "../../../link/logs/machine_store.ts";
 import { ReportSchema } from "../../../proto/gen/batuta/usage_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";

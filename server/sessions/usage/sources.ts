@@ -2,9 +2,9 @@
 
 /** Finds the machines to sample in the state, the open sessions and the node watches. @module */
 
-import { instantMs, type Metadata, refOf } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
-import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
+import { instantMs, type Metadata, refOf } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import type { ClusterWatches } from "../../../adapters/kubernetes/cluster_watches.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,

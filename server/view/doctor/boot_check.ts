@@ -7,17 +7,17 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
-import { listedNames } from "../../../base/words.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { isFiltering } from "../../../controllers/safety/config_risk/firewall.ts";
 import { findAppliedRisks } from "../../../controllers/safety/config_risk/machine_facts.ts";
 import { summarizeRedacted } from "../../../controllers/safety/config_risk/summary.ts";
 import { keyOfValue } from "../../../controllers/safety/config_risk/values.ts";
 import { hasOwnVolumes } from "../../../controllers/safety/config_risk/volume_record.ts";
 import type { Risk } from "../../../controllers/safety/risk/risk.ts";
-import type { Metadata } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

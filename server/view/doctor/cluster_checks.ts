@@ -2,11 +2,11 @@
 
 /** The doctor's checks of one cluster's backups, size, protection and versions. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { sh } from "../../../base/shell.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { describeLastBackup } from "../../../controllers/fleet/alerts/clusters.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   backupIntervalMs,

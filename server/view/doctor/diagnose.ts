@@ -3,8 +3,8 @@
 /** Runs all checks of `batuta ctl doctor` with the permissions of one caller. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { type Diagnosis, DiagnosisSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";

@@ -2,9 +2,9 @@
 
 /** The doctor's check of certificates and keys, with the limits of the notifications. @module */
 
-import { sh } from "../../../base/shell.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { type Expiry, expiryFindings } from "../../../controllers/fleet/alerts/server.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { PublicKey } from "../../../resources/auth/accounts.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { DefaultJoinToken, JoinToken } from "../../../resources/link/join_token.ts";

@@ -3,11 +3,11 @@
 /** What the doctor's checks read, and what they return. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Reason } from "../../../base/reason.ts";
-import { sh } from "../../../base/shell.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import {
   type Diagnosis_Finding,
   Diagnosis_FindingSchema,

@@ -2,9 +2,9 @@
 
 /** The doctor's findings for the problems that are open now. @module */
 
-import { parseSeverity } from "../../../base/reason.ts";
-import { listedNames } from "../../../base/words.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { parseSeverity } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";

@@ -3,8 +3,8 @@
 /** The doctor's checks of the server itself: its backups, notifications and settings. @module */
 
 import { describeLastBackup } from "../../../controllers/fleet/alerts/clusters.ts";
-import { instantMs } from "../../../cosi/resource.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import {
   serverBackupOverdueMs,

@@ -2,7 +2,7 @@
 
 /** Reports Talos releases that are newer than this server. @module */
 
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { sh } from "../../../base/shell.ts";
-import type { Resource } from "../../../cosi/resource.ts";
-import { parseRelease, talosMinor } from "../../../lang/version.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { parseRelease, talosMinor } from "../../../lib/lang/version.ts";
 import { isPreRelease } from "../../../resources/release/channel.ts";
 import { talosOf, whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { newestFirst } from "../../../resources/talos/default_versions.ts";

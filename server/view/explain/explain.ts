@@ -2,10 +2,10 @@
 
 /** Explains a resource as users see it: a machine as a whole, and a config patch by its machines. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import { type Metadata, type Ref, refOf } from "../../../cosi/resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Metadata, type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

@@ -3,10 +3,10 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { EngineReason } from "../../../cosi/reasons.ts";
-import { type Metadata, type Ref, refOf, type ResourceType } from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import { type Metadata, type Ref, refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {

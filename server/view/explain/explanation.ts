@@ -2,8 +2,8 @@
 
 /** The result of explaining a resource: a tree of statements, some of which have a reason. @module */
 
-import type { Reason } from "../../../base/reason.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import type { Incident } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Row } from "../fleet/row.ts";

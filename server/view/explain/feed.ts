@@ -2,9 +2,9 @@
 
 /** Streams why resources have not reached their desired state. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { ExplainQuery } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { derivedFeed } from "../derived_feed.ts";

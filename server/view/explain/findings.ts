@@ -3,8 +3,8 @@
 /** Adds machine names, the cluster and the start time to the reasons that a walk finds. @module */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { parseMachineId } from "../../../base/ids.ts";
-import type { Reason } from "../../../base/reason.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
@@ -12,8 +12,8 @@ import { reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type FindMachine, isControlPlaneChanging } from "../fleet/row.ts";
 import type { Finding } from "./explanation.ts";
-import { writtenMs } from "../../../cosi/resource.ts";
-import { peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
+import { peekResource, selectionOf, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";

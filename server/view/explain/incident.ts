@@ -3,9 +3,9 @@
 /** Describes a machine that has failed the health gate: its log, and the patches to revert. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import {
   AutoRevert_State as State,
   type HealthGateFailureSpec,

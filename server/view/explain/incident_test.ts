@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { type Content, draftOf, newMetadata } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { type Content, draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS, LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -15,8 +15,8 @@ import {
   settingsIn,
   settingsOfDiff,
 } from "../../../controllers/safety/incident/suspects.ts";
-import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { type Metadata, refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";

@@ -10,11 +10,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { parseSeverity } from "../../../base/reason.ts";
-import { type Metadata, refOf, type Resource, writtenMs } from "../../../cosi/resource.ts";
-import { inSlices } from "../../../cosi/state/slices.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { parseSeverity } from "../../../lib/base/reason.ts";
+import { type Metadata, refOf, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import { inSlices } from "../../../lib/cosi/state/slices.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -2,12 +2,12 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import { virtualClock } from "../../../base/testing_clock.ts";
-import { type ResourceType } from "../../../cosi/resource.ts";
-import { createState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { putResource, removeResource, type StateView } from "../../../cosi/typed.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { virtualClock } from "../../../lib/base/testing_clock.ts";
+import { type ResourceType } from "../../../lib/cosi/resource.ts";
+import { createState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { putResource, removeResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   ClusterMachine,

@@ -8,9 +8,9 @@ import {
   type Reason,
   SEVERITIES,
   SHOW_WAIT_AFTER_MS,
-} from "../../../base/reason.ts";
-import { shellWord } from "../../../base/shell.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+} from "../../../lib/base/reason.ts";
+import { shellWord } from "../../../lib/base/shell.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";

@@ -2,11 +2,11 @@
 
 /** Streams the open problems that a caller may read. @module */
 
-import { isSameBytes } from "../../../base/bytes.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { UpdateSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
-import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createFilteredView } from "../filtered_view.ts";
 import type { Fleet } from "../fleet/table.ts";

@@ -2,10 +2,10 @@
 
 /** The text of `batuta ctl explain`. @module */
 
-import { parseSeverity, type Severity } from "../../../base/reason.ts";
-import { sh } from "../../../base/shell.ts";
-import { listedNames, oneLine } from "../../../base/words.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+import { parseSeverity, type Severity } from "../../../lib/base/reason.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import type { Explanation } from "./explanation.ts";

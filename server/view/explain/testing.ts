@@ -2,9 +2,9 @@
 
 /** A state for the tests of explanations. @module */
 
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import { createFilteredView, type FilteredView } from "../filtered_view.ts";
 
 /** These resources, as a caller sees them who may read every type except one. */

@@ -11,11 +11,11 @@
  */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../base/reason.ts";
-import type { Kind, Ref } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import { listResources, selectionOf } from "../../../cosi/typed.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { Kind, Ref } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { listResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import type { ControllerSpec, ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import type { Incident } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

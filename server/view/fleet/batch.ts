@@ -15,7 +15,7 @@ import {
   writeFieldHead,
   writeUtf8,
   writeVarint,
-} from "../../../cosi/state/proto_bytes.ts";
+} from "../../../lib/cosi/state/proto_bytes.ts";
 import { FleetBatchSchema, UpdateSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_ADDRESS } from "../../../resources/labels.ts";
 import type { Row } from "./row.ts";

@@ -2,8 +2,8 @@
 
 /** Streams the table rows of the machines that a caller may read to the web UI. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { inSlices, longLoops } from "../../../cosi/state/slices.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { inSlices, longLoops } from "../../../lib/cosi/state/slices.ts";
 import { type FleetQuery, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

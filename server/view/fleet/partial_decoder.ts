@@ -14,7 +14,7 @@ import {
   type MessageShape,
   ScalarType,
 } from "@bufbuild/protobuf";
-import { BYTES, ProtoReader, VARINT } from "../../../cosi/state/proto_bytes.ts";
+import { BYTES, ProtoReader, VARINT } from "../../../lib/cosi/state/proto_bytes.ts";
 
 /**
  * The fields to decode. A `word` is a string that many messages share. Strings, lists of strings,

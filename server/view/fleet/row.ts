@@ -10,8 +10,13 @@ import {
   type ResourceType,
   type SpecOf,
   writtenMs,
-} from "../../../cosi/resource.ts";
-import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/resource.ts";
+import {
+  listResources,
+  peekResource,
+  selectionOf,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import {

@@ -2,8 +2,8 @@
 
 /** Indexes the machines and waits that may be problems, so that no answer scans the fleet. @module */
 
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { decoded, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { decoded, selectionOf, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { listen } from "../subscription.ts";
 import { findTableRow, machinesOf, type Row, ROW_SOURCES } from "./row.ts";

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import type { Reason } from "../../../base/reason.ts";
-import { virtualClock } from "../../../base/testing_clock.ts";
-import { EngineReason } from "../../../cosi/reasons.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { type Content, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { virtualClock } from "../../../lib/base/testing_clock.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { type Content, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import {
   MachineUpgradeSpec_Standing as Upgrade,
   MachineUpgradeSpec_Step as UpgradeStep,

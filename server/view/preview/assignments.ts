@@ -3,7 +3,7 @@
 /** Tells users that a changed host name pattern or address pool leaves their machines alone. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { messageOf } from "../../../base/reason.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
 import { clusterConfigVersionController } from "../../../controllers/clusters/cluster_config_version.ts";
 import { planAssignment } from "../../../controllers/config/generate/assignment_plan.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
@@ -21,10 +21,10 @@ import {
   type InstallImageSource,
 } from "../../../controllers/config/install/install_image.ts";
 import { machineInstallDiskStatusController } from "../../../controllers/config/install/machine_install_disk_status.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { mappedOf, readInputs } from "../../../cosi/inputs.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { mappedOf, readInputs } from "../../../lib/cosi/inputs.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,

@@ -6,17 +6,17 @@
  * @module
  */
 
-import type { Reader } from "../../../cosi/reader.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
 import {
   type Metadata,
   type Ref,
   refOf,
   type Resource,
   type ResourceType,
-} from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { notFound } from "../../../cosi/state/rules.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
+} from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { notFound } from "../../../lib/cosi/state/rules.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import {
   type Content,
   decoded,
@@ -26,7 +26,7 @@ import {
   peekResource,
   selectionOf,
   type StateView,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import type { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -36,7 +36,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resour
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import type { FilteredView } from "../filtered_view.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** A change that passed validation. */

@@ -6,14 +6,14 @@
  * @module
  */
 
-import { isSameBytes } from "../../../base/bytes.ts";
+import { isSameBytes } from "../../../lib/base/bytes.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import {
   isApplied,
   readConfigRisks,
 } from "../../../controllers/safety/config_risk/machine_facts.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,

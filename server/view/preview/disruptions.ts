@@ -7,12 +7,12 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { readObjectChecks } from "../../../controllers/safety/disruption/object_checks.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

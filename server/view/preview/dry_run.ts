@@ -11,13 +11,13 @@
  * @module
  */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
-import { redactParameters } from "../../../base/redact.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { findNodeChange } from "../../../controllers/safety/config_risk/machine_facts.ts";
 import { TARGET } from "../../../controllers/shared/talos_target.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,8 +2,8 @@
 
 /** Estimates how long rollouts take while every machine stays healthy. @module */
 
-import { aboutDuration } from "../../../base/words.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { aboutDuration } from "../../../lib/base/words.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";

@@ -7,12 +7,12 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { documentsOf } from "../../../controllers/config/config_text.ts";
 import { summarize } from "../../../controllers/safety/config_risk/summary.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import { canonicalAddress } from "../../../lang/ip.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { canonicalAddress } from "../../../lib/lang/ip.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -21,8 +21,8 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import { dialTcp, type TcpAddress } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
+import { dialTcp, type TcpAddress } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
 import { configFacts } from "../../../talos/config/documents.ts";
 import { changesToTypes, type PreviewContext, readerOf, stayingIn } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { listenTcp } from "../../../rpc/stream/tcp.ts";
-import { createAuthority, issue } from "../../../rpc/stream/testing_certificates.ts";
-import { wrapTlsServer } from "../../../rpc/stream/tls.ts";
+import { listenTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { createAuthority, issue } from "../../../lib/rpc/stream/testing_certificates.ts";
+import { wrapTlsServer } from "../../../lib/rpc/stream/tls.ts";
 import { hasApiAt } from "./endpoint.ts";
 
 Deno.test("hasApiAt() accepts only an API server with a certificate of the cluster", async () => {

@@ -2,8 +2,8 @@
 
 /** Warns of extensions that the image factory does not offer. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { TalosExtensions } from "../../../resources/media/media.ts";

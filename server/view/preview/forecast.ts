@@ -8,12 +8,12 @@
 
 import { limitOf } from "../../../controllers/safety/rollout/machine_set_slots.ts";
 import { hasCanary } from "../../../controllers/safety/rollout/parallelism.ts";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { Code } from "../../../rpc/grpc/status.ts";
+import { Code } from "../../../lib/rpc/grpc/status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { Configs } from "./configs.ts";
 import { type Difference, findDifferences } from "./differences.ts";

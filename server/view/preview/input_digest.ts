@@ -3,7 +3,7 @@
 /** Hashes the inputs of a controller, so that machines with equal inputs share one result. @module */
 
 import { createHash } from "node:crypto";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 
 /** Most inputs are the same objects for all machines of a cluster. */
 const OF_SPECS = new WeakMap<object, string>();

@@ -8,10 +8,10 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { diffArrays } from "diff";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { patchesOf } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import type { MachineConfigReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

@@ -9,9 +9,9 @@
 
 import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/image_settings.ts";
 import { upgradeLimitOf } from "../../../controllers/safety/rollout/parallelism.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import { isLowerVersion } from "../../../lang/version.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { messageOf } from "../../../base/reason.ts";
+import { messageOf } from "../../../lib/base/reason.ts";
 import {
   countMissing,
   listReturning,
@@ -25,8 +25,8 @@ import {
 import { countedMembers } from "../../../controllers/clusters/allocation/replacements.ts";
 import { findSupply, rankOf } from "../../../controllers/clusters/allocation/supply.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -36,11 +36,7 @@ import {
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
-import {
-  MachineSet,
-  MachineSetNode,
-  NodeForceDestroyRequest,
-} from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import {
@@ -52,8 +48,7 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
-import { Link } from "../../../resources/link/link.ts";
-import { Machine, MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
+import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
@@ -72,10 +67,11 @@ import {
 import { faultTolerance } from "../../../controllers/safety/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictForcedRemovals } from "./forced_removals.ts";
 import { predictMoves } from "./moves.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -368,35 +364,4 @@ function etcdWords(before: number, after: number): Words[] {
       ? { text: `${text}. An even count tolerates no more failures than ${after - 1}.` }
       : { text: `${text}.`, weight: Weight.NOTHING },
   ];
-}
-
-/** Machines that are unregistered or force-removed without a wipe. */
-function predictForcedRemovals(context: PreviewContext): Effect[] {
-  const made = [
-    ...changesToTypes(context, Link, Machine),
-    ...changesToTypes(context, NodeForceDestroyRequest).filter(({ ref }) =>
-      context.after.peek(ref)
-    ),
-  ];
-  const clusterOf = (id: string) =>
-    context.before.peek(refOf(ClusterMachine, id))?.metadata.labels[LABEL_CLUSTER];
-  return [...Map.groupBy(new Set(made.map(({ ref }) => ref.id)), clusterOf)].map((
-    [cluster, machines],
-  ) =>
-    cluster === undefined
-      ? {
-        ref: refOf(MachineStatus, machines[0] ?? ""),
-        machines,
-        weight: Weight.NOTHING,
-        text: `Unregisters ${counted(machines)}; a running machine may join again.`,
-      }
-      : {
-        ref: refOf(Cluster, cluster),
-        machines,
-        weight: Weight.DATA_LOSS,
-        text: `Removes ${
-          counted(machines)
-        } from ${cluster} without waiting for a wipe: the cluster's secrets may stay on disk.`,
-      }
-  );
 }

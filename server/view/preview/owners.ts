@@ -3,9 +3,9 @@
 /** Warns of changes to fields that an automation owns. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { sh } from "../../../base/shell.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { decoded, listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { decoded, listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   describeOwner,

@@ -2,11 +2,11 @@
 
 /** Warns of PodDisruptionBudgets that would block a drain for ever. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { asText, type Tree, valueAt } from "../../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { asText, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 
 /** Longhorn and CloudNativePG lift such a budget on a cordoned node, if the data has another copy. */
 function isLiftedByOperator(budget: Tree, databases: readonly Tree[]): boolean {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { CodedError } from "../../../base/errors.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { warnOfPodBudgets } from "./pod_budgets.ts";
 
 const [target, { signal }] = [{} as KubernetesTarget, new AbortController()];

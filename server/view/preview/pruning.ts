@@ -3,8 +3,8 @@
 /** Predicts which Kubernetes objects the previewed manifest groups would delete. @module */
 
 import { findPruning, listObjects } from "../../../controllers/safety/risk/pruning.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   KubernetesManifestGroup,

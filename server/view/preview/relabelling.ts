@@ -7,9 +7,9 @@
  */
 
 import { findDemand, listMisfits } from "../../../controllers/clusters/allocation/candidates.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";

@@ -3,9 +3,9 @@
 /** Builds the reply of a preview from the validated changes and their forecast. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { type CodedError, formatError } from "../../../base/errors.ts";
-import { type Ref, refOf } from "../../../cosi/resource.ts";
-import { selectionOf } from "../../../cosi/typed.ts";
+import { type CodedError, formatError } from "../../../lib/base/errors.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
+import { selectionOf } from "../../../lib/cosi/typed.ts";
 import {
   type PreviewReply,
   PreviewReplySchema,
@@ -16,7 +16,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { statusOfErrorCode } from "../../../rpc/grpc/status.ts";
+import { statusOfErrorCode } from "../../../lib/rpc/grpc/status.ts";
 import type { PreviewContext } from "./context.ts";
 import type { forecast } from "./forecast.ts";
 import { MAX_PROBLEMS, type Trial } from "./trial.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { refOf, type Resource, type ResourceType } from "../../../cosi/resource.ts";
-import { listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,

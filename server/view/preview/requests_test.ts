@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match } from "node:assert/strict";
-import { refOf, type ResourceType } from "../../../cosi/resource.ts";
-import type { Content } from "../../../cosi/typed.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Content } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -7,12 +7,12 @@ import {
   CLUSTER_ACCEPTANCE,
   type LocatedRisk,
 } from "../../../controllers/safety/risk/risk.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterRiskStatus, describeRisk } from "../../../resources/risk/risk.ts";
-import { Code } from "../../../rpc/grpc/status.ts";
+import { Code } from "../../../lib/rpc/grpc/status.ts";
 import { counted, type PreviewContext, readerOf } from "./context.ts";
 
 /** A risk of the previewed state. */

@@ -10,8 +10,13 @@
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { listResources, peekResource, selectionOf, type StateView } from "../../../cosi/typed.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import {
+  listResources,
+  peekResource,
+  selectionOf,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";

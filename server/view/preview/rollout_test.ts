@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { limitOf } from "../../../controllers/safety/rollout/machine_set_slots.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import {

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   type Change,
   type PreviewReply,
@@ -17,7 +17,7 @@ import {
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { DryRunOptions } from "../../api/dry_run.ts";
 import { readRef } from "../filtered_view.ts";

@@ -2,15 +2,15 @@
 
 /** Authorizes and validates a list of changes on an overlay of the state. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { MAX_CHANGES } from "../../../controllers/shared/change_port.ts";
-import type { Ref } from "../../../cosi/resource.ts";
-import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { longLoops } from "../../../cosi/state/slices.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
-import type { Caller } from "../../../rpc/grpc/caller.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
+import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import { createDryRun, type DryRun, type DryRunOptions } from "../../api/dry_run.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { AcceptedChange, PreviewContext } from "./context.ts";

@@ -4,9 +4,9 @@
 
 import { readMembers } from "../../../controllers/kubernetes/upgrade/members.ts";
 import { checkUpgrade } from "../../../controllers/kubernetes/upgrade/pre_checks.ts";
-import type { Reader } from "../../../cosi/reader.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

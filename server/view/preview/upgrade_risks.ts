@@ -29,8 +29,8 @@ import {
 } from "../../../controllers/safety/risk/image_change.ts";
 import { PENDING_DOWNGRADES } from "../../../controllers/safety/risk/pending_upgrades.ts";
 import type { Risk } from "../../../controllers/safety/risk/risk.ts";
-import { readInputs } from "../../../cosi/inputs.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineJoinConfig } from "../../../resources/link/join_config.ts";

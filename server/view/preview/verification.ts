@@ -2,12 +2,12 @@
 
 /** Announces how a rollout tests a change, and what it cannot test. @module */
 
-import { distinctMessages, listedNames } from "../../../base/words.ts";
+import { distinctMessages, listedNames } from "../../../lib/base/words.ts";
 import { isDispensable, probeKindsOf } from "../../../controllers/safety/verification/deferred.ts";
 import { isSkipped } from "../../../controllers/safety/verification/results.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
-import type { ProbeKind } from "../../../lang/probe_kinds.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";

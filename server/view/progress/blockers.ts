@@ -3,17 +3,17 @@
 /** Lists what keeps a cluster from its desired state. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { redactParameters } from "../../../base/redact.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
 import {
   digestOfGroup,
   failureOfGroup,
 } from "../../../controllers/kubernetes/manifests/group_progress.ts";
 import { awaitingGate } from "../../../controllers/safety/rollout/awaiting_gate.ts";
 import { machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
-import type { Runtime } from "../../../cosi/engine/runtime.ts";
-import type { ItemWait } from "../../../cosi/engine/waits.ts";
-import type { LiveView, Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
+import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutBlocker,
   RolloutBlocker_Kind as Kind,

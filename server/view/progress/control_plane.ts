@@ -2,7 +2,7 @@
 
 /** The progress of an etcd restore and of a CA rotation. @module */
 
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
   SecretRotationSpec_Component as Component,

@@ -3,8 +3,8 @@
 /** Separates real faults from normal waits, and assigns each fault to a step. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
-import { writtenMs } from "../../../cosi/resource.ts";
+import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import {
   MachineState as State,

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { MachineState as State, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";

@@ -3,10 +3,10 @@
 /** Streams the progress of a cluster. It is derived from the resources, and never stored. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   ClusterProgressSchema,
   type RolloutBlocker,
@@ -23,7 +23,7 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
-import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { derivedFeed } from "../derived_feed.ts";
 import { createReader, Explainer } from "../explain/explain.ts";

@@ -2,7 +2,7 @@
 
 /** The progress of machines that join or leave a cluster: creation, scaling and deletion. @module */
 
-import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { isDetaching, isImporting } from "../../../resources/cluster/adoption.ts";

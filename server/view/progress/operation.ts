@@ -8,7 +8,7 @@ import {
   type LiveView,
   type Resource,
   type ResourceType,
-} from "../../../cosi/resource.ts";
+} from "../../../lib/cosi/resource.ts";
 import {
   type Operation,
   type Operation_Machine as MachineProgress,

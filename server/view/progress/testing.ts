@@ -3,8 +3,8 @@
 /** Builds the resources of a cluster for the tests of its progress. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import type { LiveView, Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";
-import { newMetadata } from "../../../cosi/typed.ts";
+import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import type { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";

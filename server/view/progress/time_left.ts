@@ -16,8 +16,8 @@ import {
 import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
 import { findWaveChange } from "../../../controllers/safety/rollout/wave_change.ts";
 import { countWaves, waveLimit } from "../../../controllers/safety/rollout/waves.ts";
-import { instantMs, type LiveView, type Resource } from "../../../cosi/resource.ts";
-import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { instantMs, type LiveView, type Resource } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";

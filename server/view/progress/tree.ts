@@ -3,8 +3,8 @@
 /** A cluster as a tree of its sets and machines, with the reasons under each part that is not ready. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import type { Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutBlocker,
   RolloutBlocker_Kind as Blocker,
@@ -40,7 +40,7 @@ import {
 } from "../../../resources/machine/machine_state.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
-import { compareNames, distinctMessages, listedNames, wordsOf } from "../../../base/words.ts";
+import { compareNames, distinctMessages, listedNames, wordsOf } from "../../../lib/base/words.ts";
 import { machinesOf } from "./blockers.ts";
 import type { ProgressFacts } from "./operation.ts";
 

@@ -3,8 +3,8 @@
 /** The progress of Talos and Kubernetes upgrades. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { oneLine } from "../../../base/words.ts";
-import { instantMs, type LiveView, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { instantMs, type LiveView, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   type UpgradeProgress,

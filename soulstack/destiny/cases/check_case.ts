@@ -2,7 +2,7 @@
 
 /** Evaluates the assertions of a test case. A case passes if there is no error. @module */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { type Finding, Findings, findingsOf, formatFinding } from "../finding.ts";
 import { stateScope } from "../plan/preflight.ts";

@@ -2,7 +2,7 @@
 
 /** Describes how a value differs from the expected value. @module */
 
-import { isList, isMap, type Value } from "../../../lang/template/values.ts";
+import { isList, isMap, type Value } from "../../../lib/lang/template/values.ts";
 import { fieldOf, showValue } from "../value.ts";
 
 /** An expected value that matches any value. */

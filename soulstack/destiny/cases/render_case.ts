@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isList, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { renderCells } from "../expression/cell.ts";
 import type { Expression } from "../expression/expression.ts";

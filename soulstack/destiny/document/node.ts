@@ -2,16 +2,16 @@
 
 /** Parses a YAML document into a tree of values, each with its file, line and column. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Value } from "../../../lang/template/values.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Value } from "../../../lib/lang/template/values.ts";
 import {
   type ScalarNode,
   StepBudget,
   type YamlNode,
   type YamlText,
-} from "../../../lang/yaml/node.ts";
-import { parseYaml } from "../../../lang/yaml/parse.ts";
-import { resolveScalar } from "../../../lang/yaml/resolve.ts";
+} from "../../../lib/lang/yaml/node.ts";
+import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
+import { resolveScalar } from "../../../lib/lang/yaml/resolve.ts";
 import { sourceError, type SourcePosition, startOf } from "../finding.ts";
 
 /** Aliases can nest deeper than the text does. */

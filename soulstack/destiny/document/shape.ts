@@ -7,7 +7,7 @@
  * @module
  */
 
-import { showKey } from "../../../lang/yaml/shown.ts";
+import { showKey } from "../../../lib/lang/yaml/shown.ts";
 import { type Findings, suggest } from "../finding.ts";
 import { type Json, typeOf } from "../value.ts";
 import type { Node } from "./node.ts";

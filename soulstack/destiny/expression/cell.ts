@@ -9,7 +9,7 @@
  * @module
  */
 
-import { isList, isMap, sortedKeys, type Value } from "../../../lang/template/values.ts";
+import { isList, isMap, sortedKeys, type Value } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { sourceError } from "../finding.ts";
 import { parseReference, REFERENCE_FORM, VAULT_PREFIX } from "../secrets.ts";

@@ -8,8 +8,8 @@
  */
 
 import { isCelError, plan } from "@bufbuild/cel";
-import { REDACTED } from "../../../base/redact.ts";
-import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
+import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import {
   type Findings,

@@ -25,7 +25,7 @@ import { strings } from "@bufbuild/cel/ext";
 import { toJson } from "@bufbuild/protobuf";
 import { isReflectMessage } from "@bufbuild/protobuf/reflect";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { isList, isMap, sortedKeys, type Value } from "../../../lang/template/values.ts";
+import { isList, isMap, sortedKeys, type Value } from "../../../lib/lang/template/values.ts";
 import { findPattern } from "./pattern.ts";
 
 const { BOOL, DOUBLE, DYN, INT, STRING } = CelScalar;

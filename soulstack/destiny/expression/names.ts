@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Value } from "../../../lang/template/values.ts";
+import type { Value } from "../../../lib/lang/template/values.ts";
 import { suggest } from "../finding.ts";
 
 /** Static information about a value. */

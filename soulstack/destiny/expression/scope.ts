@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Finding } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
 import { fieldOf } from "../value.ts";

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { isList, isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
-import { showKey } from "../../../lang/yaml/shown.ts";
+import { isList, isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
+import { showKey } from "../../../lib/lang/yaml/shown.ts";
 import { evaluateCondition } from "../expression/expression.ts";
 import { findPattern } from "../expression/pattern.ts";
 import type { Scope } from "../expression/scope.ts";

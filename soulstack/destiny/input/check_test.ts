@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
-import { SEED } from "../../../base/testing_seed.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import { parseDocument } from "../document/node.ts";
 import { Findings, startOf } from "../finding.ts";
 import { Secrets } from "../secrets.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isMap } from "../../../lang/template/values.ts";
+import { isMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { checkForm, checkShape, type Form } from "../document/shape.ts";
 import { type Expression, IMPURE, readExpression } from "../expression/expression.ts";

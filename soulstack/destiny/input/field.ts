@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Value } from "../../../lang/template/values.ts";
+import type { Value } from "../../../lib/lang/template/values.ts";
 import { condition, count, flag, list, map, record, type Shape, text } from "../document/shape.ts";
 import type { Expression } from "../expression/expression.ts";
 import { type KnownNames, NOT_A_STRING } from "../expression/names.ts";

@@ -3,7 +3,7 @@
 /** The string formats, such as `ipv4` or `semver`, that an input field can require. @module */
 
 import { isIPv4, isIPv6 } from "node:net";
-import { parsePrefix } from "../../../lang/ip.ts";
+import { parsePrefix } from "../../../lib/lang/ip.ts";
 import { parseDurationMs } from "../modules/forms.ts";
 
 const NUMBER = "(?:0|[1-9]\\d*)";

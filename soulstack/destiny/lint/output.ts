@@ -2,7 +2,7 @@
 
 /** Formats lint findings as text, as JSON, or as SARIF 2.1.0 for code scanning services. @module */
 
-import { VERSION } from "../../../base/version.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 import { type Finding, formatFinding } from "../finding.ts";
 
 /** The output formats by name. */

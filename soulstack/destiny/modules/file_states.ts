@@ -6,7 +6,7 @@
  * @module
  */
 
-import { parseSize } from "../../../lang/size.ts";
+import { parseSize } from "../../../lib/lang/size.ts";
 import { LINE, matching, MODE, OPERAND, PATH } from "./forms.ts";
 import { type Form, type ModuleState, optional, preset, required } from "./module_state.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { parseDuration, parseGoDuration } from "../../../lang/duration.ts";
+import { parseDuration, parseGoDuration } from "../../../lib/lang/duration.ts";
 import type { Form } from "./module_state.ts";
 
 /** Creates a string format from a regular expression. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { findNearest } from "../../../base/nearest.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
 import { MODE } from "./forms.ts";
 import type { ModuleState, Param, ParamType } from "./module_state.ts";
 

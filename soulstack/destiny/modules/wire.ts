@@ -17,7 +17,7 @@ import {
   toJson,
   toJsonString,
 } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { type SoulprintFacts, SoulprintFactsSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 
 /** The maximum line length: an 8 MiB message plus room for JSON escapes. */

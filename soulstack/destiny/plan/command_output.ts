@@ -2,7 +2,7 @@
 
 /** Selects the part of a command's output that may be shown, and masks the run's secrets. @module */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import {
   isCut,
   type Stream,

@@ -8,7 +8,7 @@
  */
 
 import { normalize } from "node:path/posix";
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
 import { evaluateCondition } from "../expression/expression.ts";
 import { extend, type Scope } from "../expression/scope.ts";

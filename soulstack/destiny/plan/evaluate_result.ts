@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import {
   type RenderedTask,
   type TaskEvent,

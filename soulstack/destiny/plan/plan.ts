@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isList, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cells, renderCell } from "../expression/cell.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { extend, type Scope } from "../expression/scope.ts";
 import { Findings, findingsOf, SourceError } from "../finding.ts";
 import { fieldsOf } from "../source/state_changes.ts";

@@ -7,8 +7,8 @@
  */
 
 import { create, type JsonObject } from "@bufbuild/protobuf";
-import type { Template } from "../../../lang/template/template.ts";
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { Template } from "../../../lib/lang/template/template.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import {
   type RenderedTask,
   RenderedTaskSchema,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Finding } from "../finding.ts";
 import type { Entry } from "./outline.ts";
 

@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { TaskEvent } from "../../../proto/gen/soul/keeper_pb.ts";
 import {
   type Finding,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
-import { SEED } from "../../../base/testing_seed.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
 import { TaskStatus, Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
 import {
   exec,

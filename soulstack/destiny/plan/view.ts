@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isList, type ValueMap } from "../../../lang/template/values.ts";
+import { isList, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderCells, renderItems } from "../expression/cell.ts";
 import { evaluateCondition, type Expression } from "../expression/expression.ts";
 import type { Read } from "../expression/parse.ts";

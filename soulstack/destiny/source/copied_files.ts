@@ -8,8 +8,8 @@
  */
 
 import { join, normalize } from "node:path/posix";
-import { formatError } from "../../../base/errors.ts";
-import type { ValueMap } from "../../../lang/template/values.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { sourceError, type SourcePosition } from "../finding.ts";
 import { decodeText, type Sources } from "./sources.ts";
 import { MAX_COPIED_MIB, StaticFile } from "./static_files.ts";

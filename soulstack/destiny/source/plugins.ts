@@ -3,7 +3,7 @@
 /** Reads the plug-in modules that a service or destiny declares, with their digests. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { isMap } from "../../../lang/template/values.ts";
+import { isMap } from "../../../lib/lang/template/values.ts";
 import type { PluginExecutableSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 import type { Node } from "../document/node.ts";
 import type { Findings } from "../finding.ts";

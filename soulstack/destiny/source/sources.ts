@@ -8,8 +8,8 @@
  */
 
 import { basename, dirname } from "node:path/posix";
-import { CodedError } from "../../../base/errors.ts";
-import { parseTemplate, type Template } from "../../../lang/template/template.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { parseTemplate, type Template } from "../../../lib/lang/template/template.ts";
 import { type Node, parseDocument } from "../document/node.ts";
 import { checkShape, type Shape } from "../document/shape.ts";
 import {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isMap } from "../../../lang/template/values.ts";
+import { isMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { checkShape, map, record, type Shape } from "../document/shape.ts";
 import { type Cell, type Cells, readCell, readCells } from "../expression/cell.ts";

@@ -7,7 +7,7 @@
  */
 
 import { Ajv } from "ajv";
-import { isMap, type ValueMap } from "../../../lang/template/values.ts";
+import { isMap, type ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { findPattern } from "../expression/pattern.ts";
 import { Findings } from "../finding.ts";

@@ -2,7 +2,7 @@
 
 /** Types for parsed tasks, and for the context in which a task list is parsed. @module */
 
-import type { Template } from "../../../lang/template/template.ts";
+import type { Template } from "../../../lib/lang/template/template.ts";
 import type { Node } from "../document/node.ts";
 import type { Cell, Cells } from "../expression/cell.ts";
 import type { Expression } from "../expression/expression.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { isMap } from "../../../lang/template/values.ts";
+import { isMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { checkShape } from "../document/shape.ts";
 import type { Findings } from "../finding.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isList, isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { isList, isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
 import { evaluateCondition } from "../expression/expression.ts";
 import { extend, type Scope } from "../expression/scope.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
 import { extend, type Scope } from "../expression/scope.ts";
 import { findingsOf, SourceError, sourceError } from "../finding.ts";

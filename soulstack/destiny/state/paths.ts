@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { sourceError, type SourcePosition } from "../finding.ts";
 import { fieldOf, fitsJson, mapOf, typeOf } from "../value.ts";
 

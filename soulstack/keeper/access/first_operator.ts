@@ -8,8 +8,8 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import { VAULT_PREFIX } from "../../destiny/secrets.ts";
 import { connect } from "../backends.ts";
 import type { KeeperConfig } from "../config/config.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { suggest } from "../../destiny/finding.ts";
 import { liesWithin, parseScope, type Scope } from "./scope.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 /** A parsed scope. An `in` list is represented as an `or` of equality conditions. */
 export type Scope =

@@ -8,7 +8,7 @@
  */
 
 import { jwtVerify, SignJWT } from "jose";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import { problem } from "../problem.ts";
 import type { Vault } from "../vault/vault.ts";

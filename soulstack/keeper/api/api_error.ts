@@ -6,8 +6,8 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { newUlid } from "../../../base/ulid.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import { SourceError } from "../../destiny/finding.ts";
 import { type Backends, listUnreachable } from "../backends.ts";
 import { type Fault, PROBLEMS, type ProblemType } from "../problem.ts";

@@ -8,7 +8,7 @@
  */
 
 import * as z from "zod";
-import { VERSION } from "../../../base/version.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 import { OPERATIONS } from "../operations/catalogue.ts";
 import { TEXT } from "../operations/fields.ts";
 import type { Operation } from "../operations/operation.ts";

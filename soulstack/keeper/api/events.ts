@@ -8,7 +8,7 @@
  */
 
 import * as z from "zod";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { authenticate } from "../access/caller.ts";
 import { Grant } from "../access/grant.ts";
 import { APPLY_ID, NAME } from "../operations/fields.ts";

@@ -7,17 +7,17 @@ import { createServer } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { getRequestListener } from "@hono/node-server";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { createRateLimit } from "../../../base/rate_limit.ts";
-import { classifyHost } from "../../../lang/config/address.ts";
-import { formatHostPort, type HostPort } from "../../../lang/host_port.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { createRateLimit } from "../../../lib/base/rate_limit.ts";
+import { classifyHost } from "../../../lib/lang/config/address.ts";
+import { formatHostPort, type HostPort } from "../../../lib/lang/host_port.ts";
 import type { Tokens } from "../access/tokens.ts";
 import type { Fleet } from "../fleet.ts";
 import { problemResponse } from "./api_error.ts";
 import { createRoutes, type UiHandler } from "./routes.ts";
-import { CertificateFiles, checkedPem, type Pem } from "../../../base/certificate_files.ts";
+import { CertificateFiles, checkedPem, type Pem } from "../../../lib/base/certificate_files.ts";
 
 export interface Listener extends AsyncDisposable {
   readonly url: string;

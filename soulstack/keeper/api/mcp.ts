@@ -16,7 +16,7 @@ import {
   ListToolsRequestSchema,
   McpError,
 } from "@modelcontextprotocol/sdk/types.js";
-import { VERSION } from "../../../base/version.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 import { findScope } from "../access/permission.ts";
 import { OPERATIONS } from "../operations/catalogue.ts";
 import { jsonSchemaOf } from "./description.ts";

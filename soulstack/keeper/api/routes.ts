@@ -9,8 +9,8 @@
 import { type Context, Hono, type MiddlewareHandler } from "hono";
 import { routePath } from "hono/route";
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
-import { systemClock } from "../../../base/clock.ts";
-import { createRateLimit } from "../../../base/rate_limit.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { createRateLimit } from "../../../lib/base/rate_limit.ts";
 import { authenticate } from "../access/caller.ts";
 import type { Tokens } from "../access/tokens.ts";
 import { listUnreachable } from "../backends.ts";

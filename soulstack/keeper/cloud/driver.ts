@@ -3,10 +3,10 @@
 /** Calls the cloud driver of a provider, with the provider's credentials from Vault. @module */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { formatError } from "../../../base/errors.ts";
-import { maskValues } from "../../../lang/secret_references.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { maskValues } from "../../../lib/lang/secret_references.ts";
 import { CloudDriver, type VirtualMachine } from "../../../proto/gen/soul/plugin_pb.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import { type Client, createClient } from "../../../lib/rpc/client.ts";
 import { failure } from "../../soul/host/failure.ts";
 import { callPlugin } from "../../soul/host/plugin.ts";
 import type { Backends } from "../backends.ts";

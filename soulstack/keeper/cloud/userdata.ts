@@ -3,7 +3,7 @@
 /** Writes the cloud-init data with which new machines enroll and start their agents. @module */
 
 import { X509Certificate } from "node:crypto";
-import { shellWord } from "../../../base/shell.ts";
+import { shellWord } from "../../../lib/base/shell.ts";
 import type { KeeperConfig } from "../config/config.ts";
 
 /**

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 
 /**
  * Wakes a single waiter. A notification that arrives while the waiter is busy ends its next wait.

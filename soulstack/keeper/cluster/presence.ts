@@ -8,9 +8,9 @@
  */
 
 import type { Redis } from "ioredis";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 
 const INSTANCE = "keeper:instance:";
 const SEEN_MS = 7 * 86_400_000;

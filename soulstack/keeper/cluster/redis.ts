@@ -8,12 +8,12 @@
  */
 
 import { Redis, type RedisOptions } from "ioredis";
-import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { formatHostPort } from "../../../lang/host_port.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import type { Vault } from "../vault/vault.ts";
-import { CertificateFiles, checkedPem } from "../../../base/certificate_files.ts";
+import { CertificateFiles, checkedPem } from "../../../lib/base/certificate_files.ts";
 
 type Settings = KeeperConfig["redis"];
 

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { Secret } from "../../../base/redact.ts";
-import { readConfigText } from "../../../lang/config/read.ts";
+import { Secret } from "../../../lib/base/redact.ts";
+import { readConfigText } from "../../../lib/lang/config/read.ts";
 import {
   key,
   list,
@@ -18,9 +18,9 @@ import {
   requiredKey,
   section,
   type ValueOf,
-} from "../../../lang/config/schema.ts";
-import { parseEndpoint, parseOneOf, parseWebUrl } from "../../../lang/config/values.ts";
-import type { HostPort } from "../../../lang/host_port.ts";
+} from "../../../lib/lang/config/schema.ts";
+import { parseEndpoint, parseOneOf, parseWebUrl } from "../../../lib/lang/config/values.ts";
+import type { HostPort } from "../../../lib/lang/host_port.ts";
 import { CLOUD, PUSH, TIMINGS } from "./fleet_sections.ts";
 import { bind, duration, file, flag, matching, reference, text, whole } from "./keys.ts";
 

@@ -13,7 +13,7 @@ import {
   type Schema,
   section,
   type ValueOf,
-} from "../../../lang/config/schema.ts";
+} from "../../../lib/lang/config/schema.ts";
 import { duration, file, flag, matching, reference, text, whole } from "./keys.ts";
 
 export const TIMINGS = section({

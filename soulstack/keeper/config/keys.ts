@@ -7,15 +7,15 @@
  * @module
  */
 
-import { key, type KeyOptions, type Schema } from "../../../lang/config/schema.ts";
+import { key, type KeyOptions, type Schema } from "../../../lib/lang/config/schema.ts";
 import {
   parseBind,
   parseFlag,
   parseIntegerInRange,
   parseText,
   parseTimeSpan,
-} from "../../../lang/config/values.ts";
-import type { HostPort } from "../../../lang/host_port.ts";
+} from "../../../lib/lang/config/values.ts";
+import type { HostPort } from "../../../lib/lang/host_port.ts";
 import { parseReference, VAULT_PREFIX } from "../../destiny/secrets.ts";
 
 /** Declares a duration key, parsed into milliseconds. */

@@ -2,7 +2,7 @@
 
 /** Selects some of a run's hosts by patterns, like the option `--limit` of Ansible. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { selectHosts } from "../../hosts/limit.ts";
 import { problem } from "../problem.ts";
 import type { MemberRow } from "../store/runs.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { awaitRunEnd } from "../runs/await_end.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { newUlid } from "../../../base/ulid.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import { Findings, formatFinding } from "../../destiny/finding.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { migrateState } from "../../destiny/state/migrate.ts";

@@ -11,8 +11,8 @@
  */
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
-import { nextTick } from "../../../base/tick.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
 import { ApplyRequestSchema, TaskEventSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 import { formatFault } from "../../destiny/finding.ts";
 import { resumeWithinMs } from "../../destiny/modules/restart_states.ts";

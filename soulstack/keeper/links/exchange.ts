@@ -8,7 +8,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import {
   ApplyRequestSchema,
   type FromSoul,

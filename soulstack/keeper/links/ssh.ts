@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { VERSION } from "../../../base/version.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 import { type AgentConnection, startRemoteAgent } from "../../ssh/connection.ts";
 import { sshArguments } from "../../ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../ssh/executable.ts";

@@ -15,7 +15,7 @@ import {
   FromSoulSchema,
   SoulprintFactsSchema,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { MessageQueue } from "../../../lib/rpc/stream/message_queue.ts";
 import { failure } from "../../soul/host/failure.ts";
 import type { Plan } from "../../soul/host/plan.ts";
 import { runSession } from "../../soul/session.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { parseDurationMs } from "../../destiny/modules/forms.ts";
 import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
 import { COVEN } from "../../destiny/source/shapes.ts";

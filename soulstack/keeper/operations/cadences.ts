@@ -8,7 +8,7 @@
  */
 
 import * as z from "zod";
-import { newUlid } from "../../../base/ulid.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";

@@ -3,7 +3,7 @@
 /** API operations that manage roles and grant them to operators. @module */
 
 import * as z from "zod";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { mayGrant, parsePermission, withDefaultScope } from "../access/permission.ts";
 import { parseScope } from "../access/scope.ts";
 import { problem } from "../problem.ts";

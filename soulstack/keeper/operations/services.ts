@@ -8,7 +8,7 @@
  */
 
 import * as z from "zod";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { parseDocument } from "../../destiny/document/node.ts";
 import type { Contract, Field } from "../../destiny/input/field.ts";
 import { FORMATS } from "../../destiny/input/formats.ts";

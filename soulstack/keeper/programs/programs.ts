@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { startWorker } from "../../../base/worker.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { startWorker } from "../../../lib/base/worker.ts";
 import {
   type Exit,
   PROGRAM_NAMES,

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { childEnvironment } from "../../../base/child_environment.ts";
-import { formatError } from "../../../base/errors.ts";
-import { WORKER_READY } from "../../../base/worker.ts";
+import { childEnvironment } from "../../../lib/base/child_environment.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { WORKER_READY } from "../../../lib/base/worker.ts";
 import { exitOf } from "../../ssh/child_exit.ts";
 import type { Exit, Reply, WorkerRequest } from "./messages.ts";
 

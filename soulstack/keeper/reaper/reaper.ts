@@ -9,7 +9,7 @@
  */
 
 import { Counter, Gauge } from "prom-client";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import type { Fleet } from "../fleet.ts";
 import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";

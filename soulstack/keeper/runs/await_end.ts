@@ -2,7 +2,7 @@
 
 /** Waits for the end of a run, whichever Keeper instance executes it. @module */
 
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import type { Queries } from "../store/database.ts";
 
 /** Returns the error of the ended run, or `undefined` if the wait ended first. */

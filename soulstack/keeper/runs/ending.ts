@@ -8,8 +8,8 @@
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { newUlid } from "../../../base/ulid.ts";
-import type { ValueMap } from "../../../lang/template/values.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { formatFinding } from "../../destiny/finding.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import { toJson } from "../../destiny/value.ts";

@@ -3,7 +3,7 @@
 /** Builds the stored result of an errand from the agent's reply, with secrets masked. @module */
 
 import { fromBinary, type JsonObject } from "@bufbuild/protobuf";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { TaskEventSchema, TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { isCut, STREAMS, tailOf } from "../../destiny/modules/output_streams.ts";
 import { END, nameOf } from "../ledger/ledger.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { KEEPER } from "../../destiny/plan/results.ts";
 import type { Fleet } from "../fleet.ts";
 import { type Soulprint, soulprintOf, storeSoulprints } from "../hosts/soulprints.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { newUlid } from "../../../base/ulid.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import { Findings } from "../../destiny/finding.ts";
 import { outlineOf } from "../../destiny/plan/outline.ts";
 import { validateRunSpec } from "../../destiny/plan/run.ts";

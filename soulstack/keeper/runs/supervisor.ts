@@ -7,9 +7,9 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { listedNames } from "../../../base/words.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { SourceError } from "../../destiny/finding.ts";
 import { mayChangeHosts, outlineOf } from "../../destiny/plan/outline.ts";
 import { Notifier } from "../cluster/notifier.ts";

@@ -6,7 +6,7 @@ import { existsSync, globSync, realpathSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
 import { parse } from "yaml";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { AnsibleFiles } from "../../destiny/modules/ansible_states.ts";
 
 const BUILTIN = "ansible.builtin";

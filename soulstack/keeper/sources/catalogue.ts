@@ -8,7 +8,7 @@
  * @module
  */
 
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { formatFinding, SourceError } from "../../destiny/finding.ts";
 import { lint, type Linted } from "../../destiny/lint/lint.ts";
 import { listDependencies, type ServiceDefinition } from "../../destiny/source/definition.ts";

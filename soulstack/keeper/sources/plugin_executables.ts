@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, formatError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type {
   PluginChunkSchema,
   PluginRequest,

@@ -2,7 +2,7 @@
 
 /** Writes events to the Keeper's audit log, with secrets masked. @module */
 
-import { newUlid } from "../../../base/ulid.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import { mask } from "../mask.ts";
 import { json, type Queries } from "./database.ts";
 

@@ -3,7 +3,7 @@
 /** Opens the Keeper's PostgreSQL connection pool. @module */
 
 import postgres from "postgres";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { KeeperConfig } from "../config/config.ts";
 
 /** The connection pool. */

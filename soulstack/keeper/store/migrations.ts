@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import operators from "./001_operators.sql" with { type: "text" };
 import hosts from "./002_hosts.sql" with { type: "text" };
 import runScopes from "./003_run_scopes.sql" with { type: "text" };

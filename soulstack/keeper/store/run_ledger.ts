@@ -2,7 +2,7 @@
 
 /** Stores the requests, replies and task results of runs in PostgreSQL. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   type Answer,
   END,

@@ -8,10 +8,10 @@
  */
 
 import { Keeper } from "../../../proto/gen/soul/keeper_pb.ts";
-import { type Handlers, implementService } from "../../../rpc/grpc/service.ts";
-import type { Limits } from "../../../rpc/http2/limits.ts";
-import { createRpcServer } from "../../../rpc/server.ts";
-import { listenTls, type TlsListenerOptions } from "../../../rpc/stream/tls_listener.ts";
+import { type Handlers, implementService } from "../../../lib/rpc/grpc/service.ts";
+import type { Limits } from "../../../lib/rpc/http2/limits.ts";
+import { createRpcServer } from "../../../lib/rpc/server.ts";
+import { listenTls, type TlsListenerOptions } from "../../../lib/rpc/stream/tls_listener.ts";
 import type { Fleet } from "../fleet.ts";
 import { onboard } from "./seeds.ts";
 import { forAgent, type Streams } from "./streams.ts";

@@ -17,7 +17,7 @@ import { Buffer } from "node:buffer";
 import { createHash, X509Certificate } from "node:crypto";
 import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from "@peculiar/x509";
-import { CodedError, detailOf } from "../../../base/errors.ts";
+import { CodedError, detailOf } from "../../../lib/base/errors.ts";
 import type { BootstrapRequest } from "../../../proto/gen/soul/keeper_pb.ts";
 import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
 import type { Backends } from "../backends.ts";

@@ -10,12 +10,12 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampNow } from "@bufbuild/protobuf/wkt";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { newUlid } from "../../../base/ulid.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import type { FromKeeperSchema, FromSoul, Hello } from "../../../proto/gen/soul/keeper_pb.ts";
-import type { CallContext } from "../../../rpc/grpc/service.ts";
-import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
+import { MessageQueue } from "../../../lib/rpc/stream/message_queue.ts";
 import { Notifier, repeat } from "../cluster/notifier.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";

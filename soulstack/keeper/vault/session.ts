@@ -2,13 +2,13 @@
 
 /** The HTTP client for Vault. It logs in and keeps its token renewed. @module */
 
-import { CodedError, codeOf, type ErrorCode } from "../../../base/errors.ts";
+import { CodedError, codeOf, type ErrorCode } from "../../../lib/base/errors.ts";
 import {
   createReloadingClient,
   fetchBuffered,
   type ReloadingClient,
-} from "../../../base/http_client.ts";
-import type { Logger } from "../../../base/log.ts";
+} from "../../../lib/base/http_client.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import type { Json } from "../../destiny/value.ts";
 import type { KeeperConfig } from "../config/config.ts";
 

@@ -9,8 +9,8 @@
  */
 
 import { isIP } from "node:net";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { noJitter, retry } from "../../../base/retry.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { noJitter, retry } from "../../../lib/base/retry.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import { formatPolicy, listPolicyRules, pathOfReference } from "./policy.ts";
 import type { Fields } from "./session.ts";

@@ -7,8 +7,8 @@
  */
 
 import { Counter, Histogram, type Registry } from "prom-client";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
 import { parseReference, REFERENCE_FORM, VAULT_PREFIX } from "../../destiny/secrets.ts";
 import type { Json } from "../../destiny/value.ts";
 import type { KeeperConfig } from "../config/config.ts";

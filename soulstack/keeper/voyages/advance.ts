@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
 import { markUnchecked } from "../runs/drift_report.ts";

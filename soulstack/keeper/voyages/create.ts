@@ -2,7 +2,7 @@
 
 /** Stores a new voyage (a batch job) with its targets. @module */
 
-import { newUlid } from "../../../base/ulid.ts";
+import { newUlid } from "../../../lib/base/ulid.ts";
 import type { Seal } from "../ledger/seal.ts";
 import { countOf } from "../runs/batches.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";

@@ -2,7 +2,7 @@
 
 /** Separates the errors that background work reports from those that it retries. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { SourceError } from "../../destiny/finding.ts";
 import type { Fleet } from "../fleet.ts";
 import type { Fault } from "../problem.ts";

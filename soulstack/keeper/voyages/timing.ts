@@ -2,7 +2,7 @@
 
 /** Validates the timing of a cadence (a schedule) and computes when it is due. @module */
 
-import { findCronProblem, isTimeZone, nextCronMs } from "../../../lang/cron.ts";
+import { findCronProblem, isTimeZone, nextCronMs } from "../../../lib/lang/cron.ts";
 import { problem } from "../problem.ts";
 
 export interface Timing {

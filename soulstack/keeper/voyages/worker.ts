@@ -2,7 +2,7 @@
 
 /** The background loop that starts due cadences (schedules) and advances voyages. @module */
 
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import { Notifier, repeat } from "../cluster/notifier.ts";
 import type { Fleet } from "../fleet.ts";

@@ -5,8 +5,8 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { SEED } from "../../../base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
 import { findProgram } from "../host/programs.ts";
 import { expect, openFolder, refuse, task } from "../testing.ts";
 

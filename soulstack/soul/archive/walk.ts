@@ -12,8 +12,8 @@
  */
 
 import { join } from "node:path";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { parseSize } from "../../../lang/size.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { parseSize } from "../../../lib/lang/size.ts";
 import { failure } from "../host/failure.ts";
 import type { Host } from "../host/host.ts";
 import type { Params } from "../host/plan.ts";

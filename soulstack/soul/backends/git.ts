@@ -3,7 +3,7 @@
 /** Runs Git in one working tree, and finds and fetches the commit that a task names. @module */
 
 import { dirname } from "node:path";
-import { redactUrl } from "../../../base/redact.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
 import { failure } from "../host/failure.ts";
 import { realPathOf } from "../host/files.ts";
 import { describeExit, type Host, runUnchecked } from "../host/host.ts";

@@ -9,14 +9,14 @@
 
 import { X509Certificate } from "node:crypto";
 import { timestampNow } from "@bufbuild/protobuf/wkt";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { backoffMs } from "../../../base/retry.ts";
-import { VERSION } from "../../../base/version.ts";
-import { formatHostPort } from "../../../lang/host_port.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Logger } from "../../../lib/base/log.ts";
+import { backoffMs } from "../../../lib/base/retry.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import type { FromKeeper, SoulprintFacts } from "../../../proto/gen/soul/keeper_pb.ts";
-import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { MessageQueue } from "../../../lib/rpc/stream/message_queue.ts";
 import { MAX_TIMER_MS } from "../host/deadline.ts";
 import { runSession } from "../session.ts";
 import { type AgentMessage, RequestTracker } from "../request_tracker.ts";

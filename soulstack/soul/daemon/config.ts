@@ -7,7 +7,7 @@
  * @module
  */
 
-import { readConfigText } from "../../../lang/config/read.ts";
+import { readConfigText } from "../../../lib/lang/config/read.ts";
 import {
   key,
   list,
@@ -15,14 +15,14 @@ import {
   requiredKey,
   section,
   type ValueOf,
-} from "../../../lang/config/schema.ts";
+} from "../../../lib/lang/config/schema.ts";
 import {
   parseFlag,
   parseIntegerInRange,
   parseOneOf,
   parseText,
   parseTimeSpan,
-} from "../../../lang/config/values.ts";
+} from "../../../lib/lang/config/values.ts";
 import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
 
 function duration(fallback: string, doc: string) {

@@ -8,11 +8,11 @@
  */
 
 import { isIP } from "node:net";
-import { formatHostPort } from "../../../lang/host_port.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import { Keeper } from "../../../proto/gen/soul/keeper_pb.ts";
-import { type Client, createChannel, createClient } from "../../../rpc/client.ts";
-import { dialTcp } from "../../../rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
+import { type Client, createChannel, createClient } from "../../../lib/rpc/client.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
 import type { Endpoint, SoulConfig } from "./config.ts";
 import type { Seed } from "./seed.ts";
 

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { makePrivateDirectory } from "../../../base/private_directory.ts";
-import { VERSION } from "../../../base/version.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { makePrivateDirectory } from "../../../lib/base/private_directory.ts";
+import { VERSION } from "../../../lib/base/version.ts";
 import type { SoulConfig } from "./config.ts";
 import { dialKeeper, sortByPriority } from "./dial.ts";
 import { findSeed, writeSeed } from "./seed.ts";

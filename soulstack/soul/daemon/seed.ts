@@ -8,8 +8,8 @@
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
-import { makePrivateDirectory } from "../../../base/private_directory.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { makePrivateDirectory } from "../../../lib/base/private_directory.ts";
 import type { SeedRotationReply } from "../../../proto/gen/soul/keeper_pb.ts";
 
 /** The agent's certificate, private key and CA chain, as PEM. */

@@ -8,7 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { openCLibrary } from "../../../base/c_library.ts";
+import { openCLibrary } from "../../../lib/base/c_library.ts";
 import { failure } from "./failure.ts";
 
 const SYMBOLS = {

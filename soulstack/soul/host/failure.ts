@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 /** Creates the error for a task that cannot be completed. */
 export function failure(what: string, message: string): CodedError {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { REDACTED } from "../../../base/redact.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
 import { bytesOf, type Entry, sizeOf } from "./disk.ts";
 import { withoutCredentials } from "./host.ts";
 

@@ -10,10 +10,10 @@
 
 import { lookup } from "node:dns/promises";
 import type { IncomingMessage } from "node:http";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { redactUrl } from "../../../base/redact.ts";
-import { VERSION } from "../../../base/version.ts";
-import { isAddress, parsePeerIp, subnetContains } from "../../../lang/ip.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
+import { VERSION } from "../../../lib/base/version.ts";
+import { isAddress, parsePeerIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { parseDurationMs } from "../../destiny/modules/forms.ts";
 import { deadline } from "./deadline.ts";
 import { unlessAbsent } from "./disk.ts";

@@ -10,10 +10,10 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
-import { formatError } from "../../../base/errors.ts";
-import { type Channel, createChannel } from "../../../rpc/client.ts";
-import { dialUnix } from "../../../rpc/stream/tcp.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Channel, createChannel } from "../../../lib/rpc/client.ts";
+import { dialUnix } from "../../../lib/rpc/stream/tcp.ts";
 import { hashOf } from "./disk.ts";
 import { failure, missing } from "./failure.ts";
 

@@ -10,7 +10,7 @@
 import type { ChildProcess } from "node:child_process";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
-import { childEnvironment } from "../../../base/child_environment.ts";
+import { childEnvironment } from "../../../lib/base/child_environment.ts";
 import { type Stream, STREAMS } from "../../destiny/modules/output_streams.ts";
 import { missing } from "./failure.ts";
 import { CapturedOutput } from "./output.ts";

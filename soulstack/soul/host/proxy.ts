@@ -10,7 +10,7 @@
 import { Buffer } from "node:buffer";
 import { isIP, type Socket } from "node:net";
 import { unescape } from "node:querystring";
-import { parseIp, subnetContains } from "../../../lang/ip.ts";
+import { parseIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { failure } from "./failure.ts";
 
 /** The address of a proxy, and the headers that are sent only to the proxy. */

@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
-import { SEED } from "../../../base/testing_seed.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
+import { SEED } from "../../../lib/base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
 import { type TaskEvent, Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
 import { findOnDisk } from "../host/disk.ts";
 import { converge, expect, openFolder, refuse, task } from "../testing.ts";

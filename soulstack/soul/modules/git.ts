@@ -8,7 +8,7 @@
  */
 
 import { dirname, join } from "node:path";
-import { redactUrl } from "../../../base/redact.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
 import { type Checkout, type Revision, WorkingTree } from "../backends/git.ts";
 import { getIdentity } from "../host/accounts.ts";
 import { discard } from "../host/disk.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { redactUrl } from "../../../base/redact.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import { checkFailureIsReal } from "../host/host.ts";
 import { checkRequest, exchange } from "../host/http.ts";

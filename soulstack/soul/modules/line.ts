@@ -7,7 +7,7 @@
  * @module
  */
 
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { failure, missing } from "../host/failure.ts";
 import { fileSteps, resolveAttributes } from "../host/file_steps.ts";
 import type { Host } from "../host/host.ts";

@@ -8,7 +8,7 @@
  */
 
 import { resolve } from "node:path";
-import { parseSize } from "../../../lang/size.ts";
+import { parseSize } from "../../../lib/lang/size.ts";
 import { failure } from "../host/failure.ts";
 import { directorySteps, fileSteps } from "../host/file_steps.ts";
 import { realPathOf } from "../host/files.ts";

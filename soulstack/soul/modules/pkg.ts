@@ -7,7 +7,7 @@
  * @module
  */
 
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import type { Package, PackageTool, Request } from "../backends/package_tool.ts";
 import { getPackageTool } from "../backends/packages.ts";
 import { failure, unpredictable } from "../host/failure.ts";

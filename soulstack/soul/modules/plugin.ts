@@ -3,10 +3,10 @@
 /** Runs a task with a plug-in module: `Validate`, and then `Apply`, or `Plan` in a dry run. @module */
 
 import { dirname } from "node:path";
-import { CodedError, formatError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type { RenderedTask } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type ModuleEvent, SoulModule } from "../../../proto/gen/soul/plugin_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { replaceFile } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import type { Host } from "../host/host.ts";

@@ -11,7 +11,7 @@
  */
 
 import { join } from "node:path";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { MAX_TIMER_MS } from "../host/deadline.ts";
 import { discard, hashOf, replaceFile, unlessAbsent } from "../host/disk.ts";
 import { failure } from "../host/failure.ts";

@@ -8,7 +8,7 @@
  */
 
 import { dirname } from "node:path";
-import { redactUrl } from "../../../base/redact.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
 import {
   type Content,
   discard,

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { createAuthority, issue } from "../../../rpc/stream/testing_certificates.ts";
+import { createAuthority, issue } from "../../../lib/rpc/stream/testing_certificates.ts";
 import { isPrivateAddress } from "../host/http.ts";
 import { converge, expect, openFolder, refuse, task } from "../testing.ts";
 

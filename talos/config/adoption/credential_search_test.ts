@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { seeds } from "../../../base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { seeds } from "../../../lib/base/testing_seed.ts";
 import { findCredentials } from "./credential_search.ts";
 
 function found(text: string): string[] {

@@ -2,8 +2,8 @@
 
 /** Replaces the credentials in derived patches by references to write-only secrets. @module */
 
-import { mapStrings } from "../../../lang/secret_references.ts";
-import type { YamlValue } from "../../../lang/yaml/write.ts";
+import { mapStrings } from "../../../lib/lang/secret_references.ts";
+import type { YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { isSecretPath } from "../redact.ts";
 import { REDACTED_VALUE } from "../schema/scalars.ts";
 import { type ConfigType, documentType, MAIN_KIND } from "../schema/schema.ts";

@@ -8,7 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import type { ConfigModel, ModelDocument } from "../config_load.ts";
 import { structFollowsAbsence } from "../patch/merge.ts";
 import type { Fields } from "../schema/decode.ts";

@@ -2,8 +2,8 @@
 
 /** Finds the settings of a running machine that an adoption cannot carry over. @module */
 
-import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
-import { mapStrings } from "../../../lang/secret_references.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
+import { mapStrings } from "../../../lib/lang/secret_references.ts";
 import type { ConfigModel } from "../config_load.ts";
 import { hostOf } from "../generate/input.ts";
 import { isForbidden } from "../patch/forbidden.ts";

@@ -2,7 +2,7 @@
 
 /** Reads the secrets, the name and the endpoint of a cluster from a control plane's configuration. @module */
 
-import { CodedError, formatError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { type ConfigCa, configFacts, parseDocuments } from "../documents.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { type Bundle, bundleFromYaml, bundleToYaml } from "../secrets/bundle.ts";

@@ -9,10 +9,10 @@
  * @module
  */
 
-import { joinDocuments } from "../../../lang/yaml/write.ts";
+import { joinDocuments } from "../../../lib/lang/yaml/write.ts";
 import { parseDocuments } from "../documents.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 
 const MARKER = "# batuta-adopt replaced: ";
 const MARKER_LINE = /^# batuta-adopt replaced: ([A-Za-z0-9+/=]+)$/m;

@@ -2,13 +2,13 @@
 
 /** Groups the edits of all machines into patches of the cluster, the roles and the machines. @module */
 
-import { referredSecrets } from "../../../lang/secret_references.ts";
+import { referredSecrets } from "../../../lib/lang/secret_references.ts";
 import {
   joinDocuments,
   PATCH_LAYOUT,
   writeYaml,
   type YamlValue,
-} from "../../../lang/yaml/write.ts";
+} from "../../../lib/lang/yaml/write.ts";
 import type { MachineType } from "../generate/input.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { concealCredentials, type SecretNames } from "./credentials.ts";

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
-import { maskValues } from "../../../lang/secret_references.ts";
-import { talosMinor, versionOfImage } from "../../../lang/version.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { maskValues } from "../../../lib/lang/secret_references.ts";
+import { talosMinor, versionOfImage } from "../../../lib/lang/version.ts";
 import { type ConfigModel, loadConfig } from "../config_load.ts";
 import { type Contract, contractOf, since } from "../contract.ts";
 import { configFacts, parseDocuments } from "../documents.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { seeds } from "../../../base/testing_seed.ts";
+import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { seeds } from "../../../lib/base/testing_seed.ts";
 import { contractOf, formatContract } from "../contract.ts";
 import { generateConfig } from "../generate/generate.ts";
 import type { MachineType } from "../generate/input.ts";

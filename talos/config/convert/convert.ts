@@ -11,7 +11,7 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "../config_load.ts";
 import type { DeleteSelector } from "../patch/delete.ts";
 import { mergePatch, parsePatch, patchConfig, type StrategicPart } from "../patch/patch.ts";

@@ -2,8 +2,8 @@
 
 /** Splits a configuration into the settings of the effect table, and compares two. @module */
 
-import { codeOf } from "../../../base/errors.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { parseDocuments } from "../documents.ts";
 import { type NormalDocument, normalize } from "../convert/normalize.ts";
 import { MAIN_KIND } from "../schema/schema.ts";

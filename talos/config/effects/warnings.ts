@@ -2,7 +2,7 @@
 
 /** Says which parts of a configuration change a rollout cannot test or roll back. @module */
 
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import type { SettingChange } from "./settings.ts";
 import type { Timing } from "./table.ts";
 

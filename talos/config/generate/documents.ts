@@ -17,7 +17,7 @@ import {
   KUBE_PRISM_PORT,
   POD_SECURITY,
 } from "./input.ts";
-import { sortedMap, type YamlValue } from "../../../lang/yaml/write.ts";
+import { sortedMap, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** A document before it is printed. */
 export type GeneratedDocument = { readonly [key: string]: YamlValue | undefined };

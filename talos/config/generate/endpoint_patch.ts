@@ -7,7 +7,7 @@
  * @module
  */
 
-import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
+import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { type Contract, since } from "../contract.ts";
 import { hostOf } from "./input.ts";
 import { defaultLayout, type Layout } from "./layout.ts";

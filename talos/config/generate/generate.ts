@@ -7,11 +7,11 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { generateDocuments } from "./documents.ts";
 import { checkInput, type GenerateInput } from "./input.ts";
 import { generateV1alpha1 } from "./v1alpha1.ts";
-import { joinDocuments, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { joinDocuments, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /**
  * Generates a configuration as text.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { bundleFromYaml, generateBundle } from "../secrets/bundle.ts";
 import { parseContract } from "../contract.ts";
 import { generateConfig } from "./generate.ts";

@@ -2,8 +2,8 @@
 
 /** The input options for generating a machine configuration. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { kubernetesRepository } from "../../../lang/distribution.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { kubernetesRepository } from "../../../lib/lang/distribution.ts";
 import type { Bundle } from "../secrets/bundle.ts";
 import type { Contract } from "../contract.ts";
 import { checkNames, type ValueForm } from "../known_names.ts";

@@ -8,7 +8,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { versionOfImage } from "../../../lang/version.ts";
+import { versionOfImage } from "../../../lib/lang/version.ts";
 import { type ConfigModel, documentId, encodeConfig, loadConfig } from "../config_load.ts";
 import { draftOf, put, read, take } from "../convert/draft.ts";
 import { parseDocuments } from "../documents.ts";

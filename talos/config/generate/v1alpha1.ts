@@ -23,7 +23,7 @@ import {
   storedCertsOf,
 } from "./input.ts";
 import { pemToBase64 } from "../secrets/pem.ts";
-import { sortedMap, type YamlValue } from "../../../lang/yaml/write.ts";
+import { sortedMap, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** Makes the v1alpha1 document. */
 export function generateV1alpha1(input: GenerateInput): YamlValue {

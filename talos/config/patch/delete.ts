@@ -2,11 +2,11 @@
 
 /** Finds and applies the `$patch: delete` directives of a strategic merge patch. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { type ModelDocument, readHeader } from "../config_load.ts";
 import type { Fields } from "../schema/decode.ts";
 import { type ConfigType, MAIN_KIND, type StructType } from "../schema/schema.ts";
-import { type MapNode, StepBudget, type YamlNode } from "../../../lang/yaml/node.ts";
+import { type MapNode, StepBudget, type YamlNode } from "../../../lib/lang/yaml/node.ts";
 
 /** One `$patch: delete` directive: the document and the path to delete. */
 export interface DeleteSelector {

@@ -10,18 +10,18 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { copyDocuments } from "../../../lang/yaml/copy.ts";
-import { withExampleValues } from "../../../lang/yaml/variables.ts";
-import { isNull } from "../../../lang/yaml/resolve.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { copyDocuments } from "../../../lib/lang/yaml/copy.ts";
+import { withExampleValues } from "../../../lib/lang/yaml/variables.ts";
+import { isNull } from "../../../lib/lang/yaml/resolve.ts";
 import { decodeAny } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
 import { formatErrors } from "../error_list.ts";
 import { parseStrategicPatch } from "./patch.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { StepBudget } from "../../../lang/yaml/node.ts";
+import { StepBudget } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
-import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
+import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lib/lang/yaml/write.ts";
 import { refuseUnknownDocuments } from "../config_load.ts";
 
 const INSTALL_DISK = "machine.install.disk";

@@ -3,14 +3,14 @@
 /** Parses JSON patches (RFC 6902) and applies them to a single-document configuration. @module */
 
 import jsonPatch from "fast-json-patch";
-import { CodedError } from "../../../base/errors.ts";
-import { byteLength, MAX_ALIAS_BYTES } from "../../../lang/yaml/expansion.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { byteLength, MAX_ALIAS_BYTES } from "../../../lib/lang/yaml/expansion.ts";
 import { decodeAny } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
-import { StepBudget } from "../../../lang/yaml/node.ts";
+import { StepBudget } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { toPlain } from "../yaml_read.ts";
-import { JSON_PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
+import { JSON_PATCH_LAYOUT, writeYaml } from "../../../lib/lang/yaml/write.ts";
 
 /** Hints for the user. They are attached as the error's cause, because the message is Talos's. */
 export const EMPTY_PATCH = "the patch is empty or holds only comments; remove it";

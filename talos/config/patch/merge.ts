@@ -12,7 +12,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { Fields } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
 import { isZeroScalar } from "../schema/scalars.ts";

@@ -2,8 +2,8 @@
 
 /** Finds addresses and URLs in a patch that have whitespace around them. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { YamlNode } from "../../../lang/yaml/node.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { YamlNode } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 
 /** A URL, a DNS name, an image or an IP address, with an optional port, prefix length or path. */

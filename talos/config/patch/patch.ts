@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { isNull } from "../../../lang/yaml/resolve.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { isNull } from "../../../lib/lang/yaml/resolve.ts";
 import {
   arrangeDocuments,
   type ConfigModel,
@@ -31,7 +31,12 @@ import {
 import { mergeStruct } from "./merge.ts";
 import { applyDelete, type DeleteSelector, extractDeletes } from "./delete.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { type MapNode, StepBudget, type YamlNode, type YamlText } from "../../../lang/yaml/node.ts";
+import {
+  type MapNode,
+  StepBudget,
+  type YamlNode,
+  type YamlText,
+} from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 
 /** A parsed patch. */

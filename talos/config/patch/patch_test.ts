@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { CodedError, formatError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { encodeConfig, loadConfig } from "../config_load.ts";
 import { applyPatches } from "./patch.ts";
 import { goldenFolders, goldenTest, readGolden } from "../testing.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { detailOf, formatError } from "../../../base/errors.ts";
-import type { YamlNode } from "../../../lang/yaml/node.ts";
+import { detailOf, formatError } from "../../../lib/base/errors.ts";
+import type { YamlNode } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { checkUserPatch, type PatchFinding } from "./forbidden.ts";
 

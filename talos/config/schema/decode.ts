@@ -11,10 +11,10 @@
 
 import { isZeroScalar, readScalar, REDACTED_VALUE, zeroScalar } from "./scalars.ts";
 import type { ConfigType, StructField, StructType } from "./schema.ts";
-import type { StepBudget, YamlNode } from "../../../lang/yaml/node.ts";
-import { isNull } from "../../../lang/yaml/resolve.ts";
-import { showKeyOf } from "../../../lang/yaml/shown.ts";
-import { RawScalar, sortedMap, writeString, type YamlValue } from "../../../lang/yaml/write.ts";
+import type { StepBudget, YamlNode } from "../../../lib/lang/yaml/node.ts";
+import { isNull } from "../../../lib/lang/yaml/resolve.ts";
+import { showKeyOf } from "../../../lib/lang/yaml/shown.ts";
+import { RawScalar, sortedMap, writeString, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** A decoded struct. */
 export type Fields = { [name: string]: unknown };

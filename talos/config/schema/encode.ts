@@ -10,7 +10,7 @@
 import type { Fields } from "./decode.ts";
 import { isZeroScalar, printScalar, type ScalarValue, zeroScalar } from "./scalars.ts";
 import type { ConfigType, StructField, StructType } from "./schema.ts";
-import { NodeText, sortedMap, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { NodeText, sortedMap, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** Prints one document. */
 export function encodeDocument(type: StructType, value: Fields): string {

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { findNearest } from "../../../base/nearest.ts";
-import type { MapNode } from "../../../lang/yaml/node.ts";
+import { findNearest } from "../../../lib/base/nearest.ts";
+import type { MapNode } from "../../../lib/lang/yaml/node.ts";
 import type { DecodeProblem } from "./decode.ts";
 import { documentType, documentTypes, MAIN_KIND, SCHEMA_VERSION } from "./schema.ts";
 import { isUnknownDocument } from "./unknown_document.ts";

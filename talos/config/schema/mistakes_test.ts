@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { doesNotMatch, match, throws } from "node:assert/strict";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { checkUserPatch } from "../patch/forbidden.ts";
 import { parseOperation } from "../operation.ts";
 import { applyPatches } from "../patch/patch.ts";

@@ -9,13 +9,13 @@
  * @module
  */
 
-import { parseGoDuration, printDuration } from "../../../lang/duration.ts";
-import { canonicalAddress, canonicalAddressPort, canonicalPrefix } from "../../../lang/ip.ts";
-import { parseSize } from "../../../lang/size.ts";
+import { parseGoDuration, printDuration } from "../../../lib/lang/duration.ts";
+import { canonicalAddress, canonicalAddressPort, canonicalPrefix } from "../../../lib/lang/ip.ts";
+import { parseSize } from "../../../lib/lang/size.ts";
 import type { ScalarName } from "./schema.ts";
-import type { ScalarNode } from "../../../lang/yaml/node.ts";
-import { resolveScalar } from "../../../lang/yaml/resolve.ts";
-import { NodeText, RawScalar, type YamlValue } from "../../../lang/yaml/write.ts";
+import type { ScalarNode } from "../../../lib/lang/yaml/node.ts";
+import { resolveScalar } from "../../../lib/lang/yaml/resolve.ts";
+import { NodeText, RawScalar, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** A decoded scalar. */
 export type ScalarValue = string | number | bigint | boolean | RawScalar | null;

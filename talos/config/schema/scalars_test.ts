@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { parseBytes, printScalar, readScalar } from "./scalars.ts";
 import type { ScalarName } from "./schema.ts";
-import { RawScalar } from "../../../lang/yaml/write.ts";
+import { RawScalar } from "../../../lib/lang/yaml/write.ts";
 
 function read(name: ScalarName, text: string, isPlain = true) {
   return readScalar(name, { kind: "scalar", offset: 0, text, isPlain, tag: undefined });

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { talosInside } from "../../../lang/distribution.ts";
-import { isLowerVersion } from "../../../lang/version.ts";
+import { talosInside } from "../../../lib/lang/distribution.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
 import {
   documentType,
   MAIN_KIND,

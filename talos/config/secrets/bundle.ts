@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { bundleProblems } from "./bundle_check.ts";
 import { type Contract, since } from "../contract.ts";
 import { formatErrors } from "../error_list.ts";
@@ -17,7 +17,7 @@ import { generateKey, keyToPem, type PrivateKey } from "./keys.ts";
 import { pairToBase64, pemFromBase64, pemToBase64 } from "./pem.ts";
 import { type CertificateAndKey, createCa, type RandomBytes, systemRandom } from "./pki.ts";
 import { parseSimpleYaml } from "../yaml_read.ts";
-import { writeYaml } from "../../../lang/yaml/write.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import type { ClusterSecretsSpec } from "../../../proto/gen/omni/specs_pb.ts";
 
 /** All secrets of a cluster; certificates and keys are PEM. */

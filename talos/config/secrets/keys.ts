@@ -10,7 +10,7 @@
  */
 
 import { createPrivateKey } from "node:crypto";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { decodeFirstPem, encodePem, KEY_LABELS, toTlsKeyPem } from "./pem.ts";
 
 /** The kinds of keys in a cluster. */

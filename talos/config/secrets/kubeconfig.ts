@@ -4,7 +4,7 @@
 
 import { pemToBase64 } from "./pem.ts";
 import type { CertificateAndKey } from "./pki.ts";
-import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** How the user authenticates. */
 export type KubeUser =

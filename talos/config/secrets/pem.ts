@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 
 /** One PEM block. */
 export interface PemBlock {

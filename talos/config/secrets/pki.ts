@@ -13,8 +13,8 @@
 // @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
-import { limitConcurrency } from "../../../base/concurrency_limit.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   generateKey,
   keyFromPem,

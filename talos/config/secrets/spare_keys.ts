@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 
 /** Enough for a handful of clusters that are created at once. */
 const MAX_SPARE_KEYS = 5;

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { pemFromBase64, pemToBase64 } from "./pem.ts";
 import type { CertificateAndKey } from "./pki.ts";
 import { parseSimpleYaml } from "../yaml_read.ts";
-import { sortedMap, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { sortedMap, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 
 /** One context: endpoints and credentials. */
 export interface TalosContext {

@@ -10,8 +10,8 @@ import {
   type CelEnvironment,
   type CelFunction,
   defineCelEnvironment,
-} from "../../../lang/cel/environment.ts";
-import { type CelType, scalar, type ScalarKind } from "../../../lang/cel/cel_type.ts";
+} from "../../../lib/lang/cel/environment.ts";
+import { type CelType, scalar, type ScalarKind } from "../../../lib/lang/cel/cel_type.ts";
 
 const TEXTS: CelType = { kind: "list", of: scalar("string") };
 

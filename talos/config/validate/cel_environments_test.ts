@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { celProblem } from "../../../lang/cel/check.ts";
+import { celProblem } from "../../../lib/lang/cel/check.ts";
 import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
 
 type Place = keyof typeof CEL_ENVIRONMENTS;

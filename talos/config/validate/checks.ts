@@ -2,9 +2,9 @@
 
 /** Shared helpers of the document validators, for reading values and reporting findings. @module */
 
-import { redactUrl } from "../../../base/redact.ts";
-import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
-import { showText } from "../../../lang/yaml/shown.ts";
+import { redactUrl } from "../../../lib/base/redact.ts";
+import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
+import { showText } from "../../../lib/lang/yaml/shown.ts";
 import type { Fields } from "../schema/decode.ts";
 
 /** Collects the errors and warnings of one document. */

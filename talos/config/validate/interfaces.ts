@@ -2,7 +2,7 @@
 
 /** Validates `machine.network.interfaces` in the v1alpha1 document. @module */
 
-import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
+import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
 import {
   addError,
   addWarning,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { celProblem } from "../../../lang/cel/check.ts";
-import { canonicalAddress } from "../../../lang/ip.ts";
+import { celProblem } from "../../../lib/lang/cel/check.ts";
+import { canonicalAddress } from "../../../lib/lang/ip.ts";
 import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
 import {
   addError,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
+import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
 import {
   addError,
   addWarning,

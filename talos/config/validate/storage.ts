@@ -6,7 +6,7 @@
  * @module
  */
 
-import { celProblem } from "../../../lang/cel/check.ts";
+import { celProblem } from "../../../lib/lang/cel/check.ts";
 import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
 import { addError, type Checks, type DocumentCheck, pick, pickNumber, pickText } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { parsePrefix, subnetContains } from "../../../lang/ip.ts";
+import { parsePrefix, subnetContains } from "../../../lib/lang/ip.ts";
 import { addError, type Checks, pickNumber, pickTexts } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { parseDuration } from "../../../lang/duration.ts";
-import { celProblem } from "../../../lang/cel/check.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
+import { celProblem } from "../../../lib/lang/cel/check.ts";
 import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
 import {
   addError,

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { isNull } from "../../../lang/yaml/resolve.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { isNull } from "../../../lib/lang/yaml/resolve.ts";
 import { type CheckFinding, newChecks } from "./checks.ts";
 import {
   arrangeDocuments,
@@ -32,7 +32,7 @@ import { NETWORK_CHECKS } from "./network.ts";
 import { STORAGE_CHECKS } from "./storage.ts";
 import { SYSTEM_CHECKS } from "./system.ts";
 import { VOLUME_CHECKS } from "./volumes.ts";
-import { StepBudget, type YamlNode, type YamlText } from "../../../lang/yaml/node.ts";
+import { StepBudget, type YamlNode, type YamlText } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { isNewerThanSchema } from "../schema/unknown_document.ts";
 

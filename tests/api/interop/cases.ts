@@ -8,8 +8,8 @@
 
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import assert from "node:assert/strict";
-import { type Channel, createClient, type RawStream } from "../../../rpc/client.ts";
-import type { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { type Channel, createClient, type RawStream } from "../../../lib/rpc/client.ts";
+import type { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import {
   SimpleRequestSchema,
   SimpleResponseSchema,

@@ -7,10 +7,10 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
-import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 import {
   type BoolValue,
   type EchoStatus,

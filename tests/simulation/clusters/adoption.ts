@@ -12,17 +12,17 @@
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
 import { MACHINES_LEFT, planRelease } from "../../../controllers/shared/release.ts";
-import { defineController } from "../../../cosi/controller.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import { refOf } from "../../../cosi/resource.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import {
   createResource,
   listResources,
   peekResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 
 /** A member, and whether its process runs. */

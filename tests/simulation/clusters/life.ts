@@ -12,12 +12,12 @@
 
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { createResource, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";

@@ -7,9 +7,14 @@
  * @module
  */
 
-import type { ResourceType } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import {
+  type Content,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../../lib/cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

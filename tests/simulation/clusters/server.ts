@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
 import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
 import { clusterBootstrapStatusController } from "../../../controllers/clusters/cluster_bootstrap_status.ts";
@@ -20,13 +20,13 @@ import { clusterMachineConfigStatusController } from "../../../controllers/lifec
 import { etcdAuditResultController } from "../../../controllers/safety/etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
 import { machineSetSlotsController } from "../../../controllers/safety/rollout/machine_set_slots.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
-import { many, parent } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { faultyState } from "../../../cosi/testing_faults.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import { many, parent } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { faultyState } from "../../../lib/cosi/testing_faults.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
 import type { TalosApi } from "../../../talos/api.ts";

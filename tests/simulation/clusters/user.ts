@@ -3,14 +3,14 @@
 /** Random user actions on simulated clusters, at any moment. @module */
 
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   createResource,
   listResources,
   peekResource,
   putResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

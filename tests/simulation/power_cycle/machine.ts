@@ -7,7 +7,7 @@
  * @module
  */
 
-import { asText, asTrees, valueAt } from "../../../kubernetes/objects.ts";
+import { asText, asTrees, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import { registryEndpoints } from "../../../lab/images/registry_endpoints.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
 import { unknownAuditField } from "../../../lab/kubernetes/pod_files.ts";

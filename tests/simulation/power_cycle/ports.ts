@@ -2,11 +2,11 @@
 
 /** The Talos and Kubernetes APIs of the simulated cluster. Probe pods use the real client. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import type { UpgradePorts } from "../../../controllers/lifecycle/upgrade/upgrade_calls.ts";
-import { readNode } from "../../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { readNode } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
 import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";

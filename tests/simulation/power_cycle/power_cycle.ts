@@ -10,10 +10,10 @@
  * @module
  */
 
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
-import { PROBE_KINDS } from "../../../lang/probe_kinds.ts";
+import { PROBE_KINDS } from "../../../lib/lang/probe_kinds.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -9,8 +9,8 @@
 
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
-import { CodedError } from "../../../base/errors.ts";
-import { silentLogger } from "../../../base/log.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
 import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
 import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
@@ -24,13 +24,13 @@ import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade
 import { clusterCanariesController } from "../../../controllers/safety/verification/cluster_canaries.ts";
 import { configVerificationController } from "../../../controllers/safety/verification/config_verification.ts";
 import { rebootVerificationController } from "../../../controllers/safety/verification/reboot_verification.ts";
-import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import type { RawResource } from "../../../cosi/state/raw_resource.ts";
-import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { faultyState } from "../../../cosi/testing_faults.ts";
-import { type Content, listResources, putResource } from "../../../cosi/typed.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { faultyState } from "../../../lib/cosi/testing_faults.ts";
+import { type Content, listResources, putResource } from "../../../lib/cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";

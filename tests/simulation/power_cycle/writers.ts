@@ -7,7 +7,7 @@
  * @module
  */
 
-import { removeResource } from "../../../cosi/typed.ts";
+import { removeResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {

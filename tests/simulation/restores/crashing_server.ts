@@ -2,13 +2,13 @@
 
 /** A simulated server that can crash before and after each write and each call. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Controller } from "../../../cosi/controller.ts";
-import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { faultyState, type StateCall } from "../../../cosi/testing_faults.ts";
-import { type Content, listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { faultyState, type StateCall } from "../../../lib/cosi/testing_faults.ts";
+import { type Content, listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";

@@ -7,7 +7,11 @@
  * @module
  */
 
-import { type Archive, nameOfBackup, type StoredBackup } from "../../../backups/archive.ts";
+import {
+  type Archive,
+  nameOfBackup,
+  type StoredBackup,
+} from "../../../adapters/backups/archive.ts";
 import type { EtcdDiskApi, EtcdObservation } from "../../../talos/etcd_disk.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { CrashingServer } from "./crashing_server.ts";

@@ -13,9 +13,9 @@ import { etcdBackupEncryptionController } from "../../../controllers/clusters/ba
 import { etcdBackupStatusController } from "../../../controllers/clusters/backup/etcd_backup_status.ts";
 import { etcdRecoveryStatusController } from "../../../controllers/clusters/backup/etcd_recovery_status.ts";
 import { clusterBootstrapStatusController } from "../../../controllers/clusters/cluster_bootstrap_status.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { removeResource } from "../../../cosi/typed.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { removeResource } from "../../../lib/cosi/typed.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";

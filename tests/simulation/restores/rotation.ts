@@ -9,7 +9,7 @@
  */
 
 import { createHash, X509Certificate } from "node:crypto";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import { clusterSecretsController } from "../../../controllers/clusters/cluster_secrets.ts";
 import { talosConfigController } from "../../../controllers/clusters/talos_config.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
@@ -17,8 +17,8 @@ import { clusterSecretsRotationStatusController } from "../../../controllers/lif
 import { withoutPods } from "../../../controllers/lifecycle/rotation/testing.ts";
 import { secretRotationController } from "../../../controllers/lifecycle/rotation/secret_rotation.ts";
 import { credentialsOf } from "../../../controllers/shared/talos_target.ts";
-import { openState } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { openState } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { readMachineConfig } from "../../../lab/machine_config.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -47,7 +47,7 @@ import {
   SecretRotation,
 } from "../../../resources/rotation/rotation.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { isIssuedBy } from "../../../rpc/stream/client_certificate.ts";
+import { isIssuedBy } from "../../../lib/rpc/stream/client_certificate.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import {
   bundleOfSecrets,

@@ -2,8 +2,13 @@
 
 /** Writes the resources that the server's adapters would write, as late as they would. @module */
 
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import {
+  type Content,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../../lib/cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

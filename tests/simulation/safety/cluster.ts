@@ -3,8 +3,8 @@
 /** Creates the healthy cluster with which a run starts. @module */
 
 import { createHash } from "node:crypto";
-import type { ResourceType } from "../../../cosi/resource.ts";
-import { type Content, createResource } from "../../../cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { type Content, createResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {

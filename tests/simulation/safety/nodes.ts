@@ -2,7 +2,7 @@
 
 /** The Nodes of the simulated cluster, and their pods. @module */
 
-import { type KubernetesPod, readPod, type Tree } from "../../../kubernetes/objects.ts";
+import { type KubernetesPod, readPod, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import type { Components } from "../components.ts";
 import type { Machine } from "./machine.ts";
 

@@ -2,14 +2,14 @@
 
 /** The Talos and Kubernetes APIs as one server process calls them: slowly, or in vain. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import type { DrainPort } from "../../../controllers/safety/disruption/drain.ts";
 import type { EvidencePorts } from "../../../controllers/safety/health/evidence.ts";
-import type { Eviction, KubernetesApi } from "../../../kubernetes/api.ts";
-import { readNode, type Tree } from "../../../kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { readNode, type Tree } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { LogCalls } from "../../../talos/logs.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts";

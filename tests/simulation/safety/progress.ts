@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { ItemWait } from "../../../cosi/engine/waits.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { noMetrics } from "../../../cosi/engine/metrics.ts";
-import { putResource } from "../../../cosi/typed.ts";
+import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";

@@ -10,8 +10,8 @@
  * @module
  */
 
-import { EngineReason } from "../../../cosi/reasons.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import type { SimulationResult } from "../simulation.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
 import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
 import { clusterMachineController } from "../../../controllers/clusters/cluster_machine.ts";
@@ -23,15 +23,15 @@ import { healthCheckController } from "../../../controllers/lifecycle/upgrade/he
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { talosUpgradeStatusController } from "../../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";
 import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
-import { type Controller, defineController } from "../../../cosi/controller.ts";
-import { noMetrics } from "../../../cosi/engine/metrics.ts";
-import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
-import type { ItemWait } from "../../../cosi/engine/waits.ts";
-import { parent } from "../../../cosi/inputs.ts";
-import type { Plan } from "../../../cosi/plan.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { faultyState } from "../../../cosi/testing_faults.ts";
-import type { StateView } from "../../../cosi/typed.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
+import { parent } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { faultyState } from "../../../lib/cosi/testing_faults.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";

@@ -3,7 +3,7 @@
 /** The user's commands, as the resources that they write, and what the user has asked for. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { refOf, type ResourceType } from "../../../cosi/resource.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import {
   type Content,
   createResource,
@@ -11,7 +11,7 @@ import {
   listResources,
   peekResource,
   replaceResource,
-} from "../../../cosi/typed.ts";
+} from "../../../lib/cosi/typed.ts";
 import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

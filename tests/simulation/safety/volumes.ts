@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Tree } from "../../../kubernetes/objects.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import type { Chance } from "../chance.ts";
 import type { Node } from "./nodes.ts";
 

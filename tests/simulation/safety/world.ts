@@ -2,8 +2,8 @@
 
 /** The machines, etcd, Nodes and volumes of one run. They outlive the server. @module */
 
-import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "../clusters/etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";

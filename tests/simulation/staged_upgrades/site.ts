@@ -7,9 +7,9 @@
  * @module
  */
 
-import { writtenMs } from "../../../cosi/resource.ts";
-import type { StateCore } from "../../../cosi/state/core.ts";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import {
   EtcdBackupStatusSpec_Status as BackupStatus,

@@ -10,11 +10,11 @@
 
 import { create, fromBinary } from "@bufbuild/protobuf";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import type { ResourceDraft } from "../../../cosi/state/state.ts";
-import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import {
   StagedCluster_State as ClusterState,
   StagedUpgradeCommandSpec_Verb as Verb,

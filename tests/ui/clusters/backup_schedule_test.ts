@@ -3,7 +3,7 @@
 // @lock host-network shared
 
 import { strictEqual } from "node:assert/strict";
-import { createResource } from "../../../cosi/typed.ts";
+import { createResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { uiTest } from "../harness.ts";
 

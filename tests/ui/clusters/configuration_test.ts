@@ -3,7 +3,7 @@
 // @lock host-network shared
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert";
-import { peekResource, putResource, replaceResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";

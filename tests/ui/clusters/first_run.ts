@@ -4,8 +4,8 @@
 
 import { match, strictEqual } from "node:assert";
 import type { Page } from "playwright-core";
-import { instantMs } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../../lab/machine.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { untilInventoried } from "../../support/emulated_cluster.ts";

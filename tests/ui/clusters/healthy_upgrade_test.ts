@@ -3,8 +3,8 @@
 // @lock host-network shared
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { peekResource, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { peekResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { setPause } from "../controls/fixture.ts";
 import { uiTest } from "../harness.ts";

@@ -6,7 +6,7 @@
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert";
 import type { Locator, Page } from "playwright-core";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";

@@ -3,7 +3,7 @@
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
 import type { Locator, Page } from "playwright-core";
-import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
+import { createResource, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

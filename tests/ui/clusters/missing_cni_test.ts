@@ -3,7 +3,7 @@
 // @lock host-network shared
 
 import { match, strictEqual } from "node:assert/strict";
-import { listResources } from "../../../cosi/typed.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { uiTest } from "../harness.ts";
 import { region } from "./page_actions.ts";

@@ -3,7 +3,7 @@
 /** Browser test helpers for the cluster pages: locators, and confirming a preview. @module */
 
 import type { Locator, Page } from "playwright-core";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import type { Ui } from "../harness.ts";
 

@@ -3,7 +3,7 @@
 // @lock host-network shared
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

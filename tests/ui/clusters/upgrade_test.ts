@@ -3,7 +3,7 @@
 // @lock host-network shared
 
 import { deepStrictEqual, match, ok } from "node:assert";
-import { createResource, peekResource } from "../../../cosi/typed.ts";
+import { createResource, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

@@ -3,8 +3,8 @@
 /** Browser test steps for labels, channels, versions, drains and the doctor. @module */
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { peekResource, replaceResource } from "../../../cosi/typed.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { peekResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { releaseDelayOf } from "../../../resources/release/channel.ts";

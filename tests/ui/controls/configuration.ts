@@ -4,8 +4,8 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { enrol } from "../../../access/accounts/testing.ts";
-import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../../git/testing.ts";
+import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../../adapters/git/testing.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";

@@ -4,7 +4,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { putResource } from "../../../cosi/typed.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
 import type { ClusterWorld } from "../../../lab/world.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";

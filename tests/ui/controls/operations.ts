@@ -3,7 +3,7 @@
 /** Browser test steps for tokens, the disruption budget, rolling reboots and daily tasks. @module */
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";

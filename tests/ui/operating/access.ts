@@ -5,7 +5,7 @@ import { enrol } from "../../../access/accounts/testing.ts";
 import { destroyAccount, findAccount, getAccount } from "../../../access/accounts/users.ts";
 import { changePerson } from "../../../access/sign_in/people.ts";
 import { PASSWORD } from "../../../access/sign_in/testing.ts";
-import { listResources } from "../../../cosi/typed.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { identityOf } from "../../../resources/auth/names.ts";
 import { PublicKey } from "../../../resources/auth/accounts.ts";

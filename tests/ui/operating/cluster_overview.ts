@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match } from "node:assert/strict";
-import { peekResource } from "../../../cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { assertAccessible } from "../browser.ts";
 import { confirmPreview, openTab, press, saved, see, type Steps } from "./page_actions.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";

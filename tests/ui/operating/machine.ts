@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, ok, strictEqual } from "node:assert/strict";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../../lab/hardware.ts";
 import { startMachine } from "../../../lab/machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

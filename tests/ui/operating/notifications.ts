@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { Webhook } from "standardwebhooks";
-import { putResource, removeResource } from "../../../cosi/typed.ts";
+import { putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { startReceiver } from "../../../server/services/notifications/testing_receiver.ts";
 import { assertAccessible } from "../browser.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
-import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

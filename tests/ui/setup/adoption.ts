@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, doesNotMatch, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { createResource, peekResource } from "../../../cosi/typed.ts";
+import { createResource, peekResource } from "../../../lib/cosi/typed.ts";
 import { paceAt } from "../../../lab/machine_core.ts";
 import { startStandaloneCluster } from "../../../lab/standalone.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

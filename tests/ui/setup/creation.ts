@@ -5,14 +5,14 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { Page } from "playwright-core";
-import { createResource, peekResource } from "../../../cosi/typed.ts";
+import { createResource, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineLabel } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { planSync } from "../../../templates/change_set.ts";
-import { readExisting } from "../../../templates/existing.ts";
-import { loadTemplate } from "../../../templates/load.ts";
+import { planSync } from "../../../resources/templates/change_set.ts";
+import { readExisting } from "../../../resources/templates/existing.ts";
+import { loadTemplate } from "../../../resources/templates/load.ts";
 import { assertAccessible } from "../browser.ts";
 import {
   button,

@@ -5,9 +5,9 @@
 import { deepStrictEqual, doesNotMatch, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { enrol } from "../../../access/accounts/testing.ts";
-import { retryOnConflict } from "../../../base/retry.ts";
-import { peekResource, replaceResource } from "../../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps } from "../../../git/testing.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
+import { peekResource, replaceResource } from "../../../lib/cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps } from "../../../adapters/git/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";

@@ -4,11 +4,15 @@
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
-import type { Bucket } from "../../../backups/s3_client.ts";
-import { listResources, peekResource } from "../../../cosi/typed.ts";
-import { DISTRIBUTIONS, kubernetesRepository } from "../../../lang/distribution.ts";
-import { importBundle } from "../../../registry/import.ts";
-import { bundleImages, startOrigin, temporaryDirectory } from "../../../registry/testing.ts";
+import type { Bucket } from "../../../adapters/backups/s3_client.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { DISTRIBUTIONS, kubernetesRepository } from "../../../lib/lang/distribution.ts";
+import { importBundle } from "../../../adapters/registry/import.ts";
+import {
+  bundleImages,
+  startOrigin,
+  temporaryDirectory,
+} from "../../../adapters/registry/testing.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { installerName } from "../../../server/services/bundles/installer_name.ts";

@@ -8,7 +8,7 @@
  */
 
 import { combineGrants, compilePolicy, withOwnRole } from "../../../access/permissions/policy.ts";
-import type { Resource, SpecOf } from "../../../cosi/resource.ts";
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { IdentityStatus } from "../../../resources/auth/accounts.ts";
 import { identityOf, kindOf, nameOf } from "../../../resources/auth/names.ts";

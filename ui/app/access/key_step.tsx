@@ -7,7 +7,7 @@
  */
 
 import { makeServiceKey } from "../../../access/signature/new_key.ts";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { HelpLink } from "../../core/parts/help_link.tsx";

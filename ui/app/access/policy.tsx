@@ -10,7 +10,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { useState } from "react";
 import { checkPolicy } from "../../../access/permissions/policy.ts";
-import type { SpecOf } from "../../../cosi/resource.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { decode } from "../../core/connection/api.ts";

@@ -7,7 +7,7 @@
  */
 
 import { type ReactNode, useState } from "react";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { foldCase, kindOf, nameOf } from "../../../resources/auth/names.ts";
 import { PublicKey, ServiceAccountStatus } from "../../../resources/auth/accounts.ts";

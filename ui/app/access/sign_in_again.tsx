@@ -3,7 +3,7 @@
 /** Asks the user to sign in again before an action that needs a recent sign-in. @module */
 
 import { type ReactNode, useState } from "react";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";

@@ -3,7 +3,7 @@
 /** The "Tokens" tab: lists, creates and revokes the bearer tokens of service accounts. @module */
 
 import { useState } from "react";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { type TokenInfo, TokenService } from "../../../proto/gen/batuta/token_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { useCall } from "../../core/hooks/call.ts";

@@ -3,7 +3,7 @@
 /** The Users tab: lists, invites and removes user accounts. @module */
 
 import { useState } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { IdentityStatus, PublicKey } from "../../../resources/auth/accounts.ts";

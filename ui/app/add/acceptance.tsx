@@ -9,7 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { useState } from "react";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
 import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";

@@ -3,7 +3,7 @@
 /** Lists and registers infrastructure providers, which provision machines automatically. @module */
 
 import { useState } from "react";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { isProviderId, PROVIDER_PREFIX } from "../../../resources/auth/names.ts";
 import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
 import {

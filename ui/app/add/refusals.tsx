@@ -3,8 +3,8 @@
 /** Machines whose join requests are refused, with the reason and the actions that resolve it. @module */
 
 import { useState } from "react";
-import type { ReasonDefinition } from "../../../base/reason.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { ReasonDefinition } from "../../../lib/base/reason.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   JoinRefusal,
   MachineReadmission,

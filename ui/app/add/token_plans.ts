@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import { parseDuration } from "../../../lang/duration.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { ANNOTATION_DEPENDENTS } from "../../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,

@@ -3,7 +3,7 @@
 /** The state of one import: its machines, its blockers, and what an unlock would change. @module */
 
 import { useState } from "react";
-import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
+import { type LiveView, refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

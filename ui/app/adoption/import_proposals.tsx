@@ -2,8 +2,8 @@
 
 /** Actions that end the import of a running cluster: unlock and abort. @module */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { isImporting, REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -3,7 +3,7 @@
 /** The "Backup store" page: where etcd backups go, and the form for an S3 bucket. @module */
 
 import { useState } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   EtcdBackupS3Config,
   EtcdBackupStoreStatus,

@@ -3,7 +3,7 @@
 /** The last etcd backup of each cluster, for lists. @module */
 
 import { useMemo } from "react";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";

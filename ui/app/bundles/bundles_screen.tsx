@@ -2,7 +2,7 @@
 
 /** The "Offline bundles" page: what is imported, what is available, and what is missing. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   type BundledVersion,
   type BundleInfo,

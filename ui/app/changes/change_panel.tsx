@@ -2,7 +2,7 @@
 
 /** A side panel that shows the diff of one past change and can revert the change. @module */
 
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useDebounced } from "../../core/hooks/debounced.ts";
 

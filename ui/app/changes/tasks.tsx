@@ -2,7 +2,7 @@
 
 /** Lists the upgrades, CA rotations and cluster deletions that are in progress. @module */
 
-import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { path, useHost } from "../../core/hooks/host.ts";

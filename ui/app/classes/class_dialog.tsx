@@ -3,7 +3,7 @@
 /** The dialog that creates or edits a machine class. @module */
 
 import { useMemo, useState } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { LABEL_ARCH, LABEL_CORES, LABEL_MEM } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";

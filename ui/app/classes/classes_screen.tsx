@@ -3,7 +3,7 @@
 /** The "Machine classes" page: each class with its matching machines and its users. @module */
 
 import { useMemo } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

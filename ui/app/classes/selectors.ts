@@ -2,9 +2,9 @@
 
 /** Finds the machines that the selectors of a machine class match. @module */
 
-import { formatError } from "../../../base/errors.ts";
-import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import { parseSelector } from "../../../cosi/state/label_selector.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 
 /** A test of machines. With a problem, no machine matches. */

@@ -4,7 +4,7 @@
 
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "react";
-import { instantMs, type LiveView, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, type LiveView, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
   type EtcdBackupSpec,
   type EtcdBackupStatusSpec,

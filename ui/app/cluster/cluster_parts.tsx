@@ -3,7 +3,7 @@
 /** Badges, notices and hooks that the pages of a cluster share. @module */
 
 import { useEffect, useMemo, useState } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

@@ -2,9 +2,9 @@
 
 /** Cluster-wide actions for the preview dialog: delete, protect, lock, and rotate a CA. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";

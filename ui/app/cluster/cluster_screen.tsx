@@ -2,7 +2,7 @@
 
 /** The page of one cluster: its health, tabs and actions. @module */
 
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isProtected } from "../../../resources/cluster/deletion_protection.ts";

@@ -3,7 +3,7 @@
 /** The dialogs for the labels and the release channel of one or more clusters. @module */
 
 import { type ReactNode, useState } from "react";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { PATCH_CHANNEL } from "../../../resources/release/channel.ts";

@@ -8,7 +8,7 @@
  */
 
 import { useMemo } from "react";
-import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { LiveView, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { wordsOf } from "../../../base/words.ts";
-import type { LiveView } from "../../../cosi/resource.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
+import type { LiveView } from "../../../lib/cosi/resource.ts";
 import {
   ConditionType,
   ControlPlaneStatusSpec_Condition_Status as Condition,

@@ -3,7 +3,7 @@
 /** The disruption budget of a cluster, its form, and the machines that use it now. @module */
 
 import { useState } from "react";
-import type { Metadata } from "../../../cosi/resource.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";

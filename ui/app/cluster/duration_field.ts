@@ -2,7 +2,7 @@
 
 /** Parses durations that users type into forms. @module */
 
-import { parseDuration, parseGoDuration, printDuration } from "../../../lang/duration.ts";
+import { parseDuration, parseGoDuration, printDuration } from "../../../lib/lang/duration.ts";
 
 /** Parses a duration. An empty field is 0 ms; `word` is in Go's syntax, which has no days. */
 export function parseDurationField(text: string): { ms: number; word: string; error: string } {

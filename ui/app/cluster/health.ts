@@ -2,9 +2,9 @@
 
 /** Summarizes the health of a cluster as a status word and a badge color. @module */
 
-import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
-import { wordsOf } from "../../../base/words.ts";
-import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatusSpec_Phase as RestorePhase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
   type ClusterStatusSpec,

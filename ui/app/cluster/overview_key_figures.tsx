@@ -2,7 +2,7 @@
 
 /** The figures at the top of a cluster's overview: machines, API, etcd and the last backup. @module */
 
-import { instantMs, type LiveView } from "../../../cosi/resource.ts";
+import { instantMs, type LiveView } from "../../../lib/cosi/resource.ts";
 import type { Etcd } from "../../../proto/gen/batuta/usage_pb.ts";
 import {
   backupIntervalMs,

@@ -2,7 +2,7 @@
 
 /** The Overview tab of a cluster: health, usage, nodes, access, versions, labels, changes. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { userLabelsOf } from "../../core/fleet/filter.ts";
 import { Button } from "../../core/parts/button.tsx";

@@ -2,7 +2,7 @@
 
 /** The versions of a cluster, and the upgrades that are available. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";

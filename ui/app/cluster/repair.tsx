@@ -3,7 +3,7 @@
 /** The auto-repair rule of a cluster, its form, and the latest repair events. @module */
 
 import { useState } from "react";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { RepairRule } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";

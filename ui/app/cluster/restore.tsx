@@ -8,9 +8,9 @@
  */
 
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import type {
   EtcdRecoveryAnswer,
   EtcdRecoverySpec,

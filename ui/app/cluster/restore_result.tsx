@@ -3,7 +3,7 @@
 /** Shows the result of the last etcd restore, and the manual steps that it has left. @module */
 
 import { useState } from "react";
-import { instantMs } from "../../../cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type EtcdRecoveryStatusSpec,
   EtcdRecoveryStatusSpec_Phase as Phase,

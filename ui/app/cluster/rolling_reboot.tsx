@@ -3,7 +3,7 @@
 /** The dialog that reboots a cluster or a machine set, one machine after another. @module */
 
 import { type ReactNode, useState } from "react";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { useParam } from "../../core/hooks/host.ts";

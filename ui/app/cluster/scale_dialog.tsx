@@ -3,7 +3,7 @@
 /** The dialog that scales a machine set or adds a new machine set. @module */
 
 import { useState } from "react";
-import { type LiveView, refOf } from "../../../cosi/resource.ts";
+import { type LiveView, refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";

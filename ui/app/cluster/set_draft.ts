@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineSetSpec_MachineAllocation_Type as Allocation } from "../../../proto/gen/omni/specs_pb.ts";
 import type { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {

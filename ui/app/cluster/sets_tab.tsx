@@ -3,8 +3,8 @@
 /** The Machines tab of a cluster: its machine sets and their machines. @module */
 
 import { useState } from "react";
-import { wordsOf } from "../../../base/words.ts";
-import type { LiveView, Resource } from "../../../cosi/resource.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
+import type { LiveView, Resource } from "../../../lib/cosi/resource.ts";
 import { MachineSetPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../../resources/cluster/machine_set_statuses.ts";

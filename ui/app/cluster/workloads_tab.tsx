@@ -7,7 +7,7 @@
  * @module
  */
 
-import { wordsOf } from "../../../base/words.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
 import {
   KubernetesSyncManifestResponse_ResponseType as ResponseType,
   ManagementService,

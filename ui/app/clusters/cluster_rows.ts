@@ -3,7 +3,7 @@
 /** Summarizes each cluster for lists. @module */
 
 import { useMemo } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";

@@ -3,7 +3,7 @@
 /** The Clusters page: lists all clusters, with unhealthy and changing clusters first. @module */
 
 import { useMemo } from "react";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { StateButtons } from "../../core/machines/state_buttons.tsx";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";

@@ -8,7 +8,7 @@
  */
 
 import { useState } from "react";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { withoutSecrets, withSecrets } from "./draft_secrets.ts";
 

@@ -2,7 +2,7 @@
 
 /** The ID and the annotations of a patch or a manifest group that an editor writes. @module */
 
-import { referredSecrets } from "../../../lang/secret_references.ts";
+import { referredSecrets } from "../../../lib/lang/secret_references.ts";
 import { ANNOTATION_SECRETS } from "../../../resources/labels.ts";
 
 type Annotations = Readonly<Record<string, string>>;

@@ -3,7 +3,7 @@
 /** The Manifests tab: the manifest groups of a cluster, with their state and an editor. @module */
 
 import { useState } from "react";
-import { wordsOf } from "../../../base/words.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
 import {
   ClusterKubernetesManifestsStatusSpec_GroupStatus_Phase as Phase,
   KubernetesManifestGroupSpec_Mode as Mode,
@@ -17,7 +17,7 @@ import {
   type ManifestGroup,
 } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_DRY_RUN, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { checkManifests } from "../../../templates/content_checks.ts";
+import { checkManifests } from "../../../resources/templates/content_checks.ts";
 import { Editor } from "../../core/editor/editor.tsx";
 import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";

@@ -4,8 +4,8 @@
 
 import { applyPatch, structuredPatch } from "diff";
 import { useCallback, useMemo } from "react";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

@@ -2,8 +2,8 @@
 
 /** Actions for the preview dialog that enable, disable or delete a config patch. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_DISABLED } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_DISABLED, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { mapRemote } from "../../core/connection/remote.ts";

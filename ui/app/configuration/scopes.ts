@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   LABEL_CLUSTER,

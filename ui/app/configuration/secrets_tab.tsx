@@ -3,8 +3,8 @@
 /** The Secrets tab: sets, reverts and deletes the write-only secrets of a cluster. @module */
 
 import { useState } from "react";
-import { refOf } from "../../../cosi/resource.ts";
-import { isSecretName, SECRET_NAME_RULE } from "../../../lang/secret_references.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { isSecretName, SECRET_NAME_RULE } from "../../../lib/lang/secret_references.ts";
 import { type SecretInfo, SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SOPS_SECRET_PREFIX } from "../../../resources/config/config_secret.ts";

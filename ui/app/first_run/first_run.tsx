@@ -3,7 +3,7 @@
 /** The checklist that leads from an empty server to `kubectl`, following the live state. @module */
 
 import type { ReactNode } from "react";
-import type { Resource } from "../../../cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { JoinTokenStatus } from "../../../resources/link/join_token.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";

@@ -2,7 +2,7 @@
 
 /** The status of one git source: errors, changes with their diffs, and managed resources. @module */
 
-import { listedNames } from "../../../base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { path, pathOf } from "../../core/hooks/host.ts";

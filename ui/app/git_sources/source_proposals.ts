@@ -2,7 +2,7 @@
 
 /** Actions on a git source for the preview dialog: sync, confirm, suspend and remove. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import type { Api } from "../../core/connection/api.ts";

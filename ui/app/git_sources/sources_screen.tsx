@@ -3,7 +3,7 @@
 /** The "Git sources" page: the list of sources, or the source that the URL names. @module */
 
 import { useEffect, useState } from "react";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { writtenMs } from "../../../cosi/resource.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
 import { path, useHost } from "../../core/hooks/host.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { seededRandom } from "../../../base/testing_random.ts";
-import { seeds } from "../../../base/testing_seed.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
+import { seeds } from "../../../lib/base/testing_seed.ts";
 import { highlight, isAtLeast, levelOf } from "./log_colors.ts";
 
 const TIME = "2026-01-02T03:04:05.678Z";

@@ -2,8 +2,8 @@
 
 /** Hooks and helpers that the tabs of the machine page use to read data about a machine. @module */
 
-import { CodedError } from "../../../base/errors.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { MachineConfigDiff } from "../../../resources/config/machine_config.ts";
 import { LABEL_CACHED_MACHINE, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";

@@ -3,7 +3,7 @@
 /** The page of one machine: overview, services, logs, configuration and timeline. @module */
 
 import { useMemo } from "react";
-import { refOf } from "../../../cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";

@@ -2,8 +2,8 @@
 
 /** The Overview tab of a machine: usage, system, hardware, disks, network and image. @module */
 
-import { wordsOf } from "../../../base/words.ts";
-import { instantMs } from "../../../cosi/resource.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { MachineExtensionsStatusSpec_Item_Phase as ExtensionPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Link as MachineLink } from "../../../resources/link/link.ts";

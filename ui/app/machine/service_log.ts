@@ -8,7 +8,7 @@
  */
 
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { toMachine } from "../../core/connection/api.ts";
 import type { Remote } from "../../core/connection/remote.ts";

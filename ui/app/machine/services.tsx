@@ -8,7 +8,7 @@
  */
 
 import { useEffect } from "react";
-import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { toMachine } from "../../core/connection/api.ts";

@@ -8,7 +8,7 @@
  */
 
 import { useState } from "react";
-import { instantMs, writtenMs } from "../../../cosi/resource.ts";
+import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";

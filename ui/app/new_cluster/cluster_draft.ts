@@ -9,13 +9,13 @@
  */
 
 import { extensionNames } from "../../../resources/talos/upgrade_rules.ts";
-import { DEFAULT_WORKERS_NAME } from "../../../templates/ids.ts";
+import { DEFAULT_WORKERS_NAME } from "../../../resources/templates/ids.ts";
 import type {
   ClusterDocument,
   MachineDocument,
   SetDocument,
   TemplateDocument,
-} from "../../../templates/model.ts";
+} from "../../../resources/templates/model.ts";
 import { parseLabels } from "../../core/operations/write_plans.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
 import {

@@ -6,12 +6,18 @@ import { generateConfig } from "../../../talos/config/generate/generate.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { generateBundle } from "../../../talos/config/secrets/bundle.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
-import { talosMinor } from "../../../lang/version.ts";
-import { checkPatch } from "../../../templates/content_checks.ts";
-import { readExisting } from "../../../templates/existing.ts";
-import { exportTemplate } from "../../../templates/export.ts";
-import { CLUSTER, CONTROL_PLANE, load, machine, TestState } from "../../../templates/testing.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import { checkPatch } from "../../../resources/templates/content_checks.ts";
+import { readExisting } from "../../../resources/templates/existing.ts";
+import { exportTemplate } from "../../../resources/templates/export.ts";
+import {
+  CLUSTER,
+  CONTROL_PLANE,
+  load,
+  machine,
+  TestState,
+} from "../../../resources/templates/testing.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import {
   type ClusterDraft,
   documentsOf,

@@ -2,19 +2,24 @@
 
 /** Creates a cluster from a template, with the same resources as `ctl template sync`. @module */
 
-import { refOf, type ResourceType } from "../../../cosi/resource.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Problem } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { TalosExtensions } from "../../../resources/media/media.ts";
-import { planSync } from "../../../templates/change_set.ts";
-import type { TemplateChange } from "../../../templates/template_change.ts";
-import { type Existing, keyOf, readExisting, typeOf } from "../../../templates/existing.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import { loadTemplate } from "../../../templates/load.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { planSync } from "../../../resources/templates/change_set.ts";
+import type { TemplateChange } from "../../../resources/templates/template_change.ts";
+import {
+  type Existing,
+  keyOf,
+  readExisting,
+  typeOf,
+} from "../../../resources/templates/existing.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import { loadTemplate } from "../../../resources/templates/load.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { type Api, decode } from "../../core/connection/api.ts";
 import { applying } from "../../core/preview/documents.ts";
 import { changesOf } from "../../core/preview/preview_result.ts";

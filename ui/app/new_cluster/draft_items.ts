@@ -2,7 +2,7 @@
 
 /** The config patches and manifests of a new cluster, as lists that the form edits. @module */
 
-import type { ManifestItem, PatchItem } from "../../../templates/model.ts";
+import type { ManifestItem, PatchItem } from "../../../resources/templates/model.ts";
 import { type ClusterDraft, membersOf, titleOfSet, withCluster, withSet } from "./cluster_draft.ts";
 
 /** A patch or a manifest. */

@@ -3,10 +3,10 @@
 /** The dialog that loads a cluster template into the "Create cluster" form. @module */
 
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
-import { decodeText } from "../../../lang/text_encoding.ts";
-import { faultsOf } from "../../../templates/faults.ts";
-import { isTemplate } from "../../../templates/parse.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { decodeText } from "../../../lib/lang/text_encoding.ts";
+import { faultsOf } from "../../../resources/templates/faults.ts";
+import { isTemplate } from "../../../resources/templates/parse.ts";
 import { Editor } from "../../core/editor/editor.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";

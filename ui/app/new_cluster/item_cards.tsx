@@ -3,7 +3,7 @@
 /** Lists and edits the config patches and manifests of a new cluster. @module */
 
 import { useMemo, useState } from "react";
-import { checkManifests, checkPatch } from "../../../templates/content_checks.ts";
+import { checkManifests, checkPatch } from "../../../resources/templates/content_checks.ts";
 import { Editor } from "../../core/editor/editor.tsx";
 import { patchAssistance } from "../../core/editor/patch_fields.ts";
 import { Button } from "../../core/parts/button.tsx";

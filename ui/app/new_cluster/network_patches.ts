@@ -4,7 +4,7 @@
 
 import { defaultNetworks } from "../../../talos/config/generate/input.ts";
 import { findSubnetProblems } from "../../../talos/config/validate/subnets.ts";
-import type { PatchItem } from "../../../templates/model.ts";
+import type { PatchItem } from "../../../resources/templates/model.ts";
 
 /** The settings that Kubernetes needs at bootstrap. Subnets are the text that the user typed. */
 export interface NetworkSettings {

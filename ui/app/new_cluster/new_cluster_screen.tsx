@@ -5,7 +5,7 @@
 import { useMemo, useState } from "react";
 import { newestFirst } from "../../../resources/talos/default_versions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";

@@ -3,7 +3,7 @@
 /** The optional settings of a new cluster: network, storage, extensions and labels. @module */
 
 import { useState } from "react";
-import { printDuration } from "../../../lang/duration.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KMSStatus } from "../../../resources/encryption/kms.ts";

@@ -3,7 +3,7 @@
 /** The machine sets of a new cluster, and where each gets its machines. @module */
 
 import { MachineClass } from "../../../resources/machine/machine.ts";
-import { DEFAULT_WORKERS_NAME } from "../../../templates/ids.ts";
+import { DEFAULT_WORKERS_NAME } from "../../../resources/templates/ids.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Checkbox, NumberField, Select, TextField } from "../../core/parts/form.tsx";

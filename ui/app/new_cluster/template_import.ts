@@ -2,19 +2,19 @@
 
 /** Loads a cluster template into the "Create cluster" form. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { hasGeneratedId } from "../../../templates/ids.ts";
-import { loadTemplate } from "../../../templates/load.ts";
+import { hasGeneratedId } from "../../../resources/templates/ids.ts";
+import { loadTemplate } from "../../../resources/templates/load.ts";
 import {
   isSet,
   nameOfItem,
   type PatchItem,
   type TemplateDocument,
-} from "../../../templates/model.ts";
-import { parseTemplate } from "../../../templates/parse.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+} from "../../../resources/templates/model.ts";
+import { parseTemplate } from "../../../resources/templates/parse.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { type ClusterDraft, EMPTY_DRAFT, listedMachinesOf, titleOfSet } from "./cluster_draft.ts";
 import { networkPatchesOf, networkSettingsOf } from "./network_patches.ts";
 

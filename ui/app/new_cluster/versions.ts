@@ -2,8 +2,8 @@
 
 /** The versions that the "Create cluster" form offers and preselects. @module */
 
-import type { Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { defaultTalosVersion, newestFirst } from "../../../resources/talos/default_versions.ts";
 import type { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";

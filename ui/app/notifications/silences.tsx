@@ -3,7 +3,7 @@
 /** The card that lists silences, and the dialog that adds one. @module */
 
 import { useState } from "react";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import {
   NotificationService,
   type NotificationSilenceSpec,

@@ -3,8 +3,8 @@
 /** The card of one notification target, with its last delivery and failure. @module */
 
 import { useState } from "react";
-import { formatError } from "../../../base/errors.ts";
-import { printDuration } from "../../../lang/duration.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { printDuration } from "../../../lib/lang/duration.ts";
 import {
   NotificationService,
   type NotificationSettings,

@@ -3,7 +3,7 @@
 /** The form that adds or edits a notification target. @module */
 
 import { useState } from "react";
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import {
   NotificationService,
   type NotificationTargetInfo,

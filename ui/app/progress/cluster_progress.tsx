@@ -12,7 +12,7 @@ import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Problem } from "../../core/why/why.tsx";
 import { useProgress } from "../cluster/progress_hook.ts";
-import { aboutDuration } from "../../../base/words.ts";
+import { aboutDuration } from "../../../lib/base/words.ts";
 import { Stepper } from "./stepper.tsx";
 
 const MAX_PROBLEMS = 5;

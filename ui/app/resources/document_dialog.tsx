@@ -9,7 +9,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
 import { type Api, decode, type Undecoded } from "../../core/connection/api.ts";
 import { problemsOf } from "../../core/editor/assistance.ts";

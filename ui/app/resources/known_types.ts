@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ResourceType } from "../../../cosi/resource.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { writableAccess } from "../../../resources/access.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";

@@ -3,7 +3,7 @@
 /** Shows one resource as YAML, with actions to edit and delete it. @module */
 
 import { useMemo, useState } from "react";
-import { writtenMs } from "../../../cosi/resource.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";

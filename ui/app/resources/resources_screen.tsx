@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { useMemo, useState } from "react";
-import { type ResourceType, writtenMs } from "../../../cosi/resource.ts";
+import { type ResourceType, writtenMs } from "../../../lib/cosi/resource.ts";
 import { tokenFingerprint } from "../../../resources/link/join_token_terms.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { columnsOf } from "../../../resources/text/columns.ts";

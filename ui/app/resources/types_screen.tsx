@@ -3,7 +3,7 @@
 /** The Resources page: lists the resource types that the user may read. @module */
 
 import { useState } from "react";
-import type { ResourceType } from "../../../cosi/resource.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";

@@ -2,7 +2,7 @@
 
 /** The card with the server's own backups. @module */
 
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   SERVER_BACKUP_ID,
   serverBackupOverdueMs,

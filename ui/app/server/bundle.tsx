@@ -3,7 +3,7 @@
 /** Collects and downloads the support bundle of a cluster. @module */
 
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Api } from "../../core/connection/api.ts";

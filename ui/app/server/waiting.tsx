@@ -2,8 +2,8 @@
 
 /** Lists the items that controllers are waiting on, most severe first. @module */
 
-import { parseSeverity, SEVERITIES } from "../../../base/reason.ts";
-import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { parseSeverity, SEVERITIES } from "../../../lib/base/reason.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { Controller } from "../../../resources/system/meta.ts";
 import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";
 import { mapRemote } from "../../core/connection/remote.ts";

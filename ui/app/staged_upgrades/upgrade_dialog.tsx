@@ -3,8 +3,8 @@
 /** The form that plans a staged upgrade. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Resource } from "../../../cosi/resource.ts";
-import { parseDuration } from "../../../lang/duration.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { StagedUpgradeSettingsSchema } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";

@@ -2,7 +2,7 @@
 
 /** Actions on staged upgrades for the preview dialog: start, pause, resume, abort and skip. @module */
 
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -2,9 +2,9 @@
 
 /** The dialog that exports an existing cluster as a cluster template. @module */
 
-import { readExisting } from "../../../templates/existing.ts";
-import { exportTemplate } from "../../../templates/export.ts";
-import { writeTemplate } from "../../../templates/write.ts";
+import { readExisting } from "../../../resources/templates/existing.ts";
+import { exportTemplate } from "../../../resources/templates/export.ts";
+import { writeTemplate } from "../../../resources/templates/write.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";

@@ -2,9 +2,9 @@
 
 /** Lets the `templates` package read the server's resources from a browser. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { LabelTerm_Operation, State } from "../../../proto/gen/cosi/resource_pb.ts";
-import type { ResourceReader } from "../../../templates/existing.ts";
+import type { ResourceReader } from "../../../resources/templates/existing.ts";
 import { type Api, fromWire } from "../../core/connection/api.ts";
 
 /** Creates the reader. It supports only the selections that templates use: equal labels. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { LiveView, Resource } from "../../../cosi/resource.ts";
+import type { LiveView, Resource } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterSpec,
   ControlPlaneStatusSpec_Condition_Status as Condition,

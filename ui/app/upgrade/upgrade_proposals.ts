@@ -2,7 +2,7 @@
 
 /** Upgrade actions for the preview dialog: start, roll back, retry, and skip a machine. @module */
 
-import { wordsOf } from "../../../base/words.ts";
+import { wordsOf } from "../../../lib/base/words.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import type { UpgradeRequest } from "../../../resources/cluster/upgrade_request.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { LiveView, Resource } from "../../../cosi/resource.ts";
+import type { LiveView, Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradePhase } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

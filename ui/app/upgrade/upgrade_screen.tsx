@@ -7,8 +7,8 @@
  */
 
 import { useMemo } from "react";
-import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
-import { talosMinor } from "../../../lang/version.ts";
+import { type LiveView, refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";

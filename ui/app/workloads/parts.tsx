@@ -3,7 +3,7 @@
 /** The filters, links and error states that the pod and event lists share. @module */
 
 import type { ReactNode } from "react";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { useDebounced } from "../../core/hooks/debounced.ts";
 import { path, useParam } from "../../core/hooks/host.ts";

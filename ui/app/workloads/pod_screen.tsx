@@ -2,7 +2,7 @@
 
 /** The page of one pod: its containers, log and events. @module */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import {
   type PodDetails,
   type PodDetails_Container as Container,

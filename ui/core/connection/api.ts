@@ -12,9 +12,14 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import type { Lookup } from "../../../cosi/lookup.ts";
-import { type Metadata, refOf, type Resource, type ResourceType } from "../../../cosi/resource.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { Lookup } from "../../../lib/cosi/lookup.ts";
+import {
+  type Metadata,
+  refOf,
+  type Resource,
+  type ResourceType,
+} from "../../../lib/cosi/resource.ts";
 import {
   LabelTerm_Operation,
   MetadataSchema,

@@ -10,15 +10,15 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { type Clock, systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
-import { backoffMs } from "../../../base/retry.ts";
+import { type Clock, systemClock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { backoffMs } from "../../../lib/base/retry.ts";
 import {
   type SubscribeRequestSchema,
   type Update,
   ViewService,
 } from "../../../proto/gen/batuta/view_pb.ts";
-import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
+import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 import type { Api } from "./api.ts";
 import { failed, LOADING, type Remote } from "./remote.ts";
 import { type Cell, createCell, type Store } from "./store.ts";

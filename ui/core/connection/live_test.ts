@@ -2,8 +2,8 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { CodedError, formatError } from "../../../base/errors.ts";
-import { virtualClock } from "../../../base/testing_clock.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { virtualClock } from "../../../lib/base/testing_clock.ts";
 import { UnsubscribeRequestSchema, UpdateSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { beginFleet } from "../fleet/row.ts";
 import { createApi } from "./api.ts";

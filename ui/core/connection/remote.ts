@@ -7,7 +7,7 @@
  * @module
  */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 
 /** A value from the server and its loading status. */
 export interface Remote<T> {

@@ -7,8 +7,12 @@
  * @module
  */
 
-import { CodedError } from "../../../base/errors.ts";
-import { decodeStatusMessage, errorCodeOfStatus, statusOfHttp } from "../../../rpc/grpc/status.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import {
+  decodeStatusMessage,
+  errorCodeOfStatus,
+  statusOfHttp,
+} from "../../../lib/rpc/grpc/status.ts";
 
 type Entries = Readonly<Record<string, string>>;
 

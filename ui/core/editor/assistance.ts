@@ -6,7 +6,7 @@
  * @module
  */
 
-import { detailOf, formatError } from "../../../base/errors.ts";
+import { detailOf, formatError } from "../../../lib/base/errors.ts";
 
 /** An error in a text. Line and column start at 1. */
 export interface Problem {

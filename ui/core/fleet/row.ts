@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type FleetBatch, MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Accumulator } from "../connection/live.ts";
 import { compareNames } from "../text/order.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { SYSTEM_LABEL_PREFIX } from "./filter.ts";
 import { machineRef, type MachineRow, type MachineState, STATES_BY_SEVERITY } from "./row.ts";
 import { sortedBy } from "../text/order.ts";

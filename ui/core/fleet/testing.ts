@@ -2,7 +2,7 @@
 
 /** Test helpers: machine rows and seeded random inputs. @module */
 
-import { seededRandom } from "../../../base/testing_random.ts";
+import { seededRandom } from "../../../lib/base/testing_random.ts";
 import type { MachineRow } from "./row.ts";
 
 /** Returns a healthy worker with the given overrides. */

@@ -3,13 +3,13 @@
 /** Hooks for the results of API calls. @module */
 
 import { useEffect, useMemo, useState } from "react";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
 import type { Api } from "../connection/api.ts";
 import type { Topic } from "../connection/live.ts";
 import { failed, LOADING, type Remote } from "../connection/remote.ts";
 import { useHost, useStore } from "./host.ts";
 import { useAnswer } from "./topic.ts";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 
 /** The options of a call that reads the change history. */
 export const READS_HISTORY = { repeatOn: { case: "lastChange", value: true } } as const;

@@ -2,7 +2,7 @@
 
 /** Fetches files from the server and saves them. @module */
 
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import type { Api } from "../connection/api.ts";
 import { download } from "../text/transfer.ts";
 import { type Host, useHost } from "./host.ts";

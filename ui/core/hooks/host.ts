@@ -8,7 +8,7 @@
  */
 
 import { createContext, useContext } from "react";
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type Api, createApi } from "../connection/api.ts";
 import { Live } from "../connection/live.ts";
 import { type Cell, createCell } from "../connection/store.ts";

@@ -4,7 +4,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { useMemo } from "react";
-import type { Kind, Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Kind, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import { decode, fromWire, type Undecoded } from "../connection/api.ts";
 import type { Topic } from "../connection/live.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import type { Api } from "../connection/api.ts";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { PowerRequestSchema } from "../../../proto/gen/batuta/operations_pb.ts";
 import { createApi } from "../connection/api.ts";

@@ -7,13 +7,13 @@
  * @module
  */
 
-import type { Lookup } from "../../../cosi/lookup.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Lookup } from "../../../lib/cosi/lookup.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { type MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineLabel } from "../../../resources/machine/machine.ts";
-import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import { machineRef, type MachineRow } from "../fleet/row.ts";
 import type { Api } from "../connection/api.ts";
 import { operationPlan } from "../preview/operation.ts";

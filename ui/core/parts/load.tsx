@@ -7,7 +7,7 @@
  */
 
 import { type ReactNode, useLayoutEffect, useState } from "react";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import type { Remote } from "../connection/remote.ts";
 import { useShell, useStore } from "../hooks/shell.ts";

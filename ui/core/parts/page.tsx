@@ -3,7 +3,7 @@
 /** Page layout components: the heading with its actions, sections and the side panel. @module */
 
 import { createContext, Fragment, type ReactNode, useContext, useLayoutEffect } from "react";
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { createCell } from "../connection/store.ts";
 import { useParam } from "../hooks/shell.ts";
 import { useKeys } from "../hooks/keys.ts";

@@ -3,7 +3,7 @@
 /** Applies the steps of a previewed plan and records the outcome of each step. @module */
 
 import type { ReactNode } from "react";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
 import { contentOf, toWire } from "./documents.ts";

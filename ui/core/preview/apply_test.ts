@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { CodedError, type ErrorCode } from "../../../base/errors.ts";
+import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { createApi } from "../connection/api.ts";
 import { applyPreviewedPlan } from "./apply.ts";

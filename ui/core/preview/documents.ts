@@ -9,7 +9,7 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { timestampNow } from "@bufbuild/protobuf/wkt";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import {
   type Resource as WireResource,
   ResourceSchema,

@@ -3,12 +3,12 @@
 /** Plans an operation whose changes the server computes: a scaling, an upgrade or a revert. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import {
   ChangeSetService,
   type RunRequestSchema,
 } from "../../../proto/gen/batuta/change_set_pb.ts";
-import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
+import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 import type { Api } from "../connection/api.ts";
 import { ctl } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";

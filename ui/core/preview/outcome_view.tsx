@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { Fragment } from "react";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { Notice } from "../parts/badge.tsx";
 import { shown } from "../parts/text.tsx";
 import { formatNumber } from "../text/format.ts";

@@ -2,7 +2,7 @@
 
 /** Owner warnings for API calls, which the server's preview of written resources does not see. @module */
 
-import { type Kind, refOf } from "../../../cosi/resource.ts";
+import { type Kind, refOf } from "../../../lib/cosi/resource.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Api } from "../connection/api.ts";

@@ -8,7 +8,7 @@
  */
 
 import { toBinary } from "@bufbuild/protobuf";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import {
   type Action,
   type Effect,

@@ -7,7 +7,7 @@
  */
 
 import { useMemo, useState } from "react";
-import { writtenMs } from "../../../cosi/resource.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -8,7 +8,7 @@
  */
 
 import { createContext, type ReactNode, useContext } from "react";
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { PreviewReply } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import type { Api } from "../connection/api.ts";

@@ -4,9 +4,9 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { ReactNode } from "react";
-import type { Lookup } from "../../../cosi/lookup.ts";
-import type { Resource, ResourceType } from "../../../cosi/resource.ts";
-import { tombstoneMetadata } from "../../../cosi/state/tombstone.ts";
+import type { Lookup } from "../../../lib/cosi/lookup.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { tombstoneMetadata } from "../../../lib/cosi/state/tombstone.ts";
 import type { Api } from "../connection/api.ts";
 
 /** A resource write. A creation has no `before`, and a deletion has no `after`. */

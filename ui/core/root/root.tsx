@@ -8,7 +8,7 @@
  */
 
 import { type ReactNode, useLayoutEffect, useMemo, useState } from "react";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { ShellRoot } from "../frame/shell_root.tsx";
 import { useCall } from "../hooks/call.ts";
 import { type Host, HostContext, useHost, useParam, useStore } from "../hooks/host.ts";

@@ -2,10 +2,10 @@
 
 /** Escapes untrusted text for the page, for shell commands and for CSV files. @module */
 
-import { visible } from "../../../base/control_characters.ts";
+import { visible } from "../../../lib/base/control_characters.ts";
 
 export { visible };
-export { ctl, shellWord } from "../../../base/shell.ts";
+export { ctl, shellWord } from "../../../lib/base/shell.ts";
 
 /** Formats RFC 4180 CSV, escaping cells that a spreadsheet would run as formulas. */
 export function csv(rows: readonly (readonly string[])[]): string {

@@ -2,7 +2,7 @@
 
 /** The label and the color of a severity. @module */
 
-import { parseSeverity, type Severity } from "../../../base/reason.ts";
+import { parseSeverity, type Severity } from "../../../lib/base/reason.ts";
 import { Badge, type Tone } from "../parts/badge.tsx";
 
 const LOOKS: Readonly<Record<Severity, readonly [Tone, string]>> = {

@@ -3,8 +3,8 @@
 /** The live form of `ctl explain`: root causes and next steps. @module */
 
 import { type ReactNode, useState } from "react";
-import { parseSeverity } from "../../../base/reason.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+import { parseSeverity } from "../../../lib/base/reason.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { Explanation, Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readableLine } from "../../../resources/text/log_line.ts";
 import { path, pathOf } from "../hooks/host.ts";

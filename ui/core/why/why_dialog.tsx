@@ -10,7 +10,7 @@ import { Load } from "../parts/load.tsx";
 import { OutlineContext } from "../parts/page.tsx";
 import { Link } from "../parts/text.tsx";
 import { unsettledMachineRefs } from "../fleet/summary.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import { Problem, Why } from "./why.tsx";
 
 /** Explains the current page's resources, or all open problems and changing machines. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { CodedError, detailOf, type ErrorCode } from "../../../base/errors.ts";
+import { CodedError, detailOf, type ErrorCode } from "../../../lib/base/errors.ts";
 import { type Cell, createCell } from "../../core/connection/store.ts";
 
 /** One violation in a refused request. */

@@ -3,7 +3,7 @@
 /** The dialogs that create a provider and a profile. @module */
 
 import { useState } from "react";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import type { Listing, Provider } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";

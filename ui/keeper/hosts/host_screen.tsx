@@ -2,7 +2,7 @@
 
 /** The page of one host: its presence, facts and runs. @module */
 
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { path } from "../../core/hooks/shell.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";

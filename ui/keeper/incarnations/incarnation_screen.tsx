@@ -3,7 +3,7 @@
 /** The page of one incarnation: its status, state, drift, runs and hosts. @module */
 
 import { useState } from "react";
-import { codeOf } from "../../../base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { path, useShell } from "../../core/hooks/shell.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";

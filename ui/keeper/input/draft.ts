@@ -7,7 +7,7 @@
  * @module
  */
 
-import { REDACTED } from "../../../base/redact.ts";
+import { REDACTED } from "../../../lib/base/redact.ts";
 import type { Contract, Field, Json, JsonObject } from "../api/replies.ts";
 
 /** The content of one field. `undefined` means that no value is given. */

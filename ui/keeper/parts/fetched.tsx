@@ -3,7 +3,7 @@
 /** Renders replies of the Keeper: single objects, and lists that load page by page. @module */
 
 import { type ReactNode, useRef, useState } from "react";
-import { codeOf, formatError } from "../../../base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";

@@ -3,7 +3,7 @@
 /** Sends a form to the Keeper, and shows why it was refused. @module */
 
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { formatError } from "../../../base/errors.ts";
+import { formatError } from "../../../lib/base/errors.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Text } from "../../core/parts/text.tsx";

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Saves, lists and reads the backups of all clusters and of the server in one backup location. Each
+ * backup is encrypted, and counts as saved only after it was read back and verified.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import { type Chunks, readChunks } from "./chunks.ts";
+import { openFolderStore } from "./folder_store.ts";
+import { type Backup, type BackupHeader, decryptBackup, openBackup, sealBackup } from "./format.ts";
+import type { Bucket, S3Addressing } from "./s3_client.ts";
+import { openS3Store } from "./s3_store.ts";
+import type { Store, StoredFile } from "./store.ts";
+
+/** A backup file in a backup location. */
+export interface StoredBackup extends StoredFile {
+  readonly createdMs: number;
+}
+
+/** The UUID and backup encryption key of a cluster. */
+export interface ClusterBackupKey {
+  readonly uuid: string;
+  readonly key: Uint8Array;
+}
+
+/** The content and metadata of a backup that is about to be saved. */
+export interface NewBackup
+  extends Omit<Backup, "header">, Pick<BackupHeader, "content" | "cluster" | "versions"> {
+  /** Checks the decrypted content of the stored file. It must read to the end. */
+  readonly check?: (content: Chunks) => Promise<unknown>;
+}
+
+/** The backups in one backup location. */
+export interface Archive extends Pick<Store, "kind" | "place"> {
+  /** Throws if the backup location is not usable. */
+  check(signal: AbortSignal): Promise<void>;
+  /** Like `check`, but also writes and deletes a small file in an S3 bucket. */
+  probe(signal: AbortSignal): Promise<void>;
+  /** Lists a cluster's backups, newest first. Other files are ignored. */
+  list(uuid: string, signal: AbortSignal): Promise<StoredBackup[]>;
+  /** Resolves after the stored backup was read back and verified. */
+  save(
+    owner: ClusterBackupKey,
+    backup: NewBackup,
+    signal: AbortSignal,
+  ): Promise<Omit<StoredBackup, "sizeBytes">>;
+  /** Reads a whole backup, and throws if it is incomplete or corrupt. */
+  verify(owner: ClusterBackupKey, name: string, signal: AbortSignal): Promise<BackupHeader>;
+  /** Streams the decrypted etcd snapshot of a backup. */
+  read(owner: ClusterBackupKey, name: string, signal: AbortSignal): Chunks;
+  remove(uuid: string, name: string, signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * Returns the archive in the configured directory, or else in the given bucket; `undefined` if
+ * there is neither.
+ */
+export type FindArchive = (bucket: Bucket | undefined) => Archive | undefined;
+
+export interface ArchiveOptions {
+  readonly clock: Clock;
+  readonly folder?: string | undefined;
+  /** Uses the folder only if there is no bucket. */
+  readonly preferS3?: boolean | undefined;
+  readonly s3Addressing?: S3Addressing | undefined;
+  readonly recoveryKeys: readonly string[];
+  /** Bandwidth limit for all backups together; restores are not limited. */
+  readonly bytesPerSecond?: number | undefined;
+}
+
+/**
+ * A backup name is the negated timestamp, so an alphabetical listing has the newest backup first.
+ */
+const NAME = /^(F{7}[0-9A-F]{9})\.snapshot$/;
+
+/** The file name of a backup that was created at the given time. */
+export function nameOfBackup(createdMs: number): string {
+  return `${
+    (2n ** 64n - BigInt(Math.floor(createdMs / 1000))).toString(16).toUpperCase()
+  }.snapshot`;
+}
+
+/** Creates the function that opens the server's backup location. */
+export function createArchives(options: ArchiveOptions): FindArchive {
+  const { folder, s3Addressing: addressing } = options;
+  const limits = createLimits(options);
+  return (bucket) => {
+    const store = folder === undefined || options.preferS3 && bucket
+      ? bucket && openS3Store({ ...bucket, addressing })
+      : openFolderStore(folder);
+    return store && openArchive(store, options, limits);
+  };
+}
+
+function createLimits(options: ArchiveOptions) {
+  return { pace: createPace(options), withClusterLock: createKeyedLock() };
+}
+
+/** Opens the archive in one store. */
+export function openArchive(
+  store: Store,
+  options: ArchiveOptions,
+  { pace, withClusterLock } = createLimits(options),
+): Archive {
+  return {
+    kind: store.kind,
+    place: store.place,
+    check: (signal) => check(store, signal),
+    probe: (signal) => probe(store, signal),
+    list: (uuid, signal) => listBackups(store, uuid, signal),
+    save: (owner, backup, signal) => {
+      // Concurrent backups of one cluster could get the same name, and delete each other's
+      // partial uploads.
+      const paced = { ...backup, snapshot: pace(backup.snapshot, signal) };
+      return withClusterLock(owner.uuid, () => save(store, owner, paced, options, signal));
+    },
+    verify: (owner, name, signal) => drain(read(store, owner, name, signal)),
+    read: (owner, name, signal) => read(store, owner, name, signal),
+    remove: (uuid, name, signal) => store.remove(pathOf(uuid, name), signal),
+  };
+}
+
+function pathOf(uuid: string, name: string): string {
+  if (NAME.test(name)) return `${uuid}/${name}`;
+  throw new CodedError("invalidArgument", `${JSON.stringify(name)} is not a valid backup name`);
+}
+
+async function check(store: Store, signal: AbortSignal): Promise<void> {
+  // Only list: a versioned bucket would keep a copy of every test file.
+  if (store.kind === "s3") return void await store.list("check", signal);
+  await store.write(".check", ReadableStream.from([Uint8Array.of(0)]), signal);
+  await store.remove(".check", signal);
+}
+
+async function probe(store: Store, signal: AbortSignal): Promise<void> {
+  await check(store, signal);
+  if (store.kind !== "s3") return;
+  await store.write("check/probe", ReadableStream.from([Uint8Array.of(0)]), signal);
+  // Backups also work with credentials that may not delete; the backup status then reports that old
+  // backups cannot be removed.
+  await store.remove("check/probe", signal).catch(() => {});
+}
+
+/** Lists the backups in a folder of a store, newest first. */
+export async function listBackups(
+  store: Store,
+  uuid: string,
+  signal: AbortSignal,
+): Promise<StoredBackup[]> {
+  return (await store.list(uuid, signal)).flatMap((file) => {
+    const digits = NAME.exec(file.name)?.[1];
+    return digits ? [{ ...file, createdMs: Number(2n ** 64n - BigInt(`0x${digits}`)) * 1000 }] : [];
+  }).sort((a, b) => b.createdMs - a.createdMs);
+}
+
+async function save(
+  store: Store,
+  owner: ClusterBackupKey,
+  { content, cluster, versions, check, ...payload }: NewBackup,
+  { clock, recoveryKeys }: ArchiveOptions,
+  signal: AbortSignal,
+): ReturnType<Archive["save"]> {
+  const { uuid, key } = owner;
+  const taken = (await listBackups(store, uuid, signal)).map(({ createdMs }) => createdMs);
+  const nowMs = Math.floor(clock.nowMs() / 1000) * 1000;
+  // Backups in quick succession get consecutive seconds. A much later one is from a wrong clock.
+  let createdMs = Math.max(nowMs, (taken.find((ms) => ms < nowMs + 10_000) ?? 0) + 1000);
+  while (taken.includes(createdMs)) createdMs += 1000;
+  const name = nameOfBackup(createdMs);
+  // Some S3 implementations and credentials cannot clean up interrupted uploads, and the backup
+  // does not depend on the cleanup.
+  await store.sweep(uuid, signal).catch(() => {});
+  const header = { content, cluster, uuid, createdMs, versions };
+  await store.write(
+    pathOf(uuid, name),
+    sealBackup({ header, ...payload }, key, recoveryKeys),
+    signal,
+  );
+  try {
+    await (check ?? drain)(read(store, owner, name, signal, decryptBackup));
+  } catch (error) {
+    await store.remove(pathOf(uuid, name), signal).catch(() => {});
+    throw error;
+  }
+  return { name, createdMs };
+}
+
+async function drain(chunks: AsyncGenerator<Uint8Array, BackupHeader>): Promise<BackupHeader> {
+  for (;;) {
+    const { done, value } = await chunks.next();
+    if (done) return value;
+  }
+}
+
+async function* read(
+  store: Store,
+  owner: ClusterBackupKey,
+  name: string,
+  signal: AbortSignal,
+  open = openBackup,
+): AsyncGenerator<Uint8Array, BackupHeader> {
+  const path = pathOf(owner.uuid, name);
+  const file = readChunks(store.read(path, signal));
+  try {
+    const { header, snapshot } = await open(file, owner);
+    const own = `${header.uuid}/${nameOfBackup(header.createdMs)}`;
+    if (own !== path) {
+      throw new CodedError(
+        "dataLoss",
+        `The etcd backup file is a renamed copy of backup ${own}: its path does not match the cluster and time in its header`,
+      );
+    }
+    yield* snapshot;
+    return header;
+  } catch (cause) {
+    throw new CodedError(codeOf(cause) ?? "unavailable", `Cannot read backup ${name}`, { cause });
+  } finally {
+    await file[Symbol.asyncDispose]();
+  }
+}
+
+function createPace({ clock, bytesPerSecond = Infinity }: ArchiveOptions) {
+  let freeAtMs = 0;
+  return async function* (chunks: Chunks, signal: AbortSignal): Chunks {
+    for await (const chunk of chunks) {
+      const nowMs = performance.now();
+      freeAtMs = Math.max(freeAtMs, nowMs) + chunk.length * 1000 / bytesPerSecond;
+      // Sleep in steps of at least 50 ms: a timer per small chunk would lower the rate below the
+      // limit.
+      if (freeAtMs - nowMs > 50) await clock.sleep(freeAtMs - nowMs, signal);
+      signal.throwIfAborted();
+      yield chunk;
+    }
+  };
+}

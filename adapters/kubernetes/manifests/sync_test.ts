@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { objectKey, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
+import type { Tree } from "../objects.ts";
+import { readInventory } from "./inventory.ts";
+import type { ObjectClient, ObjectRef } from "./object_client.ts";
+import { syncManifests, type SyncOptions } from "./sync.ts";
+
+const OPTIONS: SyncOptions = {
+  inventory: "inventory",
+  fieldManager: "test",
+  isDryRun: false,
+  isForced: true,
+  adopts: "unowned",
+  leftovers: "delete",
+};
+
+/** Applies the objects and then an empty set. Returns what is deleted, and what is kept and why. */
+async function prune(objects: readonly string[], options: Partial<SyncOptions>): Promise<string[]> {
+  const [stored, deleted] = [new Map<string, Tree>(), [] as string[]];
+  const client = {
+    isNamespaced: ({ kind }: ObjectRef) => Promise.resolve(kind !== "Namespace"),
+    find: (ref: ObjectRef) => Promise.resolve(stored.get(objectKey(ref))),
+    apply: (ref: ObjectRef, object: Tree) => {
+      stored.set(objectKey(ref), object);
+      return Promise.resolve(object);
+    },
+    remove: (ref: ObjectRef) => {
+      stored.delete(objectKey(ref));
+      return Promise.resolve(void deleted.push(ref.name));
+    },
+  } as unknown as ObjectClient;
+  for (const manifests of [parseManifests(objects.join("\n---\n")), []]) {
+    for await (const each of syncManifests(client, manifests, { ...OPTIONS, ...options })) {
+      if (each.keptFor) deleted.push(`${each.ref.name} kept: ${each.keptFor}`);
+    }
+  }
+  deepStrictEqual(await readInventory(client, OPTIONS.inventory), new Set());
+  return deleted.filter((name) => name !== OPTIONS.inventory).sort();
+}
+
+function objectOf(kind: string, name: string, policy = "", namespace = ""): string {
+  const annotations = { "helm.sh/resource-policy": policy };
+  return JSON.stringify({ apiVersion: "v1", kind, metadata: { name, namespace, annotations } });
+}
+
+Deno.test("pruning keeps an object with Helm's resource policy, as Helm spells it", async () => {
+  const policies = { a: "keep", b: " Keep ", c: "", d: "delete" };
+  const secrets = Object.entries(policies).map(([name, policy]) =>
+    objectOf("Secret", name, policy)
+  );
+  deepStrictEqual(await prune(secrets, {}), ["a kept: helm", "b kept: helm", "c", "d"]);
+});
+
+Deno.test("pruning deletes only the data that the user has agreed to lose", async () => {
+  const objects = [
+    objectOf("Namespace", "shop"),
+    objectOf("PersistentVolumeClaim", "claim"),
+    objectOf("ConfigMap", "map"),
+  ];
+  deepStrictEqual(await prune(objects, {}), ["claim kept: data", "map", "shop kept: data"]);
+  deepStrictEqual(await prune(objects, { mayLoseData: ({ name }) => name === "shop" }), [
+    "claim kept: data",
+    "map",
+    "shop",
+  ]);
+});
+
+Deno.test("pruning does not delete a kept object through its namespace", async () => {
+  const objects = [objectOf("Namespace", "shop"), objectOf("Secret", "key", "keep", "shop")];
+  deepStrictEqual(await prune(objects, { mayLoseData: () => true }), [
+    "key kept: helm",
+    "shop kept: inUse",
+  ]);
+});

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists and watches a collection of Kubernetes objects. @module */
+
+import type { Clock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { readText } from "../../lib/rpc/http1/client.ts";
+import { type CallOptions, type KubernetesCaller, SLOW_CALL_MS } from "./caller.ts";
+import { asText, asTree, asTrees, parseTree, type Tree } from "./objects.ts";
+import { assertSuccess } from "./api_errors.ts";
+import type { KubernetesTarget } from "./target.ts";
+
+/** A watch event. */
+export type ObjectEvent =
+  /** The full list: the first event, and again after a gap. */
+  | { readonly kind: "all"; readonly objects: readonly Tree[] }
+  | { readonly kind: "changed" | "removed"; readonly object: Tree };
+
+/** Options of a watch. */
+export interface WatchOptions {
+  readonly signal: AbortSignal;
+  /** Lists the API server's watch cache instead of etcd. */
+  readonly isFromCache?: boolean | undefined;
+}
+
+/** Objects in one page of a list. */
+const PAGE = 500;
+
+/** The server ends each watch after this time, so a hanging connection is detected soon after. */
+const WATCH_SECONDS = 240;
+
+const GRACE_MS = 10_000;
+
+/** The delay between two watches. It prevents a busy loop if the server ends them at once. */
+const PAUSE_MS = 1_000;
+
+/** The largest event that is read, in characters. */
+const MAX_EVENT = 4 * 1024 * 1024;
+
+/** Reads a collection page by page; `path` ends in `?` or `&`. */
+export async function listObjects(
+  caller: Pick<KubernetesCaller, "call">,
+  target: KubernetesTarget,
+  path: string,
+  { isFromCache, ...options }: CallOptions & Pick<WatchOptions, "isFromCache"> = {},
+): Promise<{ readonly objects: Tree[]; readonly version: string }> {
+  const objects: Tree[] = [];
+  for (let next = "";;) {
+    const from = next
+      ? `&continue=${encodeURIComponent(next)}`
+      : isFromCache && "&resourceVersion=0";
+    const page = `${path}limit=${PAGE}${from || ""}`;
+    const reply = await caller.call(target, { method: "GET", target: page }, {
+      timeoutMs: SLOW_CALL_MS,
+      ...options,
+    });
+    assertSuccess(`read ${path.split("?", 1)[0]}`, target, reply);
+    const list = parseTree(reply.text);
+    for (const item of asTrees(list.items)) objects.push(item);
+    next = asText(asTree(list.metadata).continue);
+    if (next === "") return { objects, version: asText(asTree(list.metadata).resourceVersion) };
+  }
+}
+
+/** Yields all objects and then each change, until the signal aborts. Throws when the API fails. */
+export async function* watchObjects(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+  path: string,
+  { clock, signal, isFromCache }: WatchOptions & { readonly clock: Clock },
+): AsyncGenerator<ObjectEvent, void, undefined> {
+  while (!signal.aborted) {
+    const list = await listObjects(caller, target, path, { signal, isFromCache });
+    // Empty the list, or the objects would stay in memory as long as the watch runs.
+    yield { kind: "all", objects: list.objects.splice(0) };
+    let version = list.version || "0";
+    while (version !== "" && !signal.aborted) {
+      version = yield* watchOnce(caller, target, path, version, signal);
+      await clock.sleep(PAUSE_MS, signal);
+    }
+  }
+}
+
+/**
+ * Runs one watch. Returns the resource version to resume from, or an empty string if it has
+ * expired.
+ */
+async function* watchOnce(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+  collection: string,
+  from: string,
+  signal: AbortSignal,
+): AsyncGenerator<ObjectEvent, string, undefined> {
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(WATCH_SECONDS * 1_000 + GRACE_MS)]);
+  const query = `watch=1&allowWatchBookmarks=true&timeoutSeconds=${WATCH_SECONDS}`;
+  const path = `${collection}${query}&resourceVersion=${encodeURIComponent(from)}`;
+  const response = await caller.stream(target, { method: "GET", target: path }, {
+    signal: bounded,
+  });
+  if (response.status !== 200) {
+    // Reading the whole body releases the connection.
+    const reply = { status: response.status, text: await readText(response, MAX_EVENT) };
+    if (reply.status !== 410) assertSuccess(`watch ${collection.split("?", 1)[0]}`, target, reply);
+    return "";
+  }
+  let version = from;
+  try {
+    for await (const line of linesOf(response.body)) {
+      const event = parseTree(line);
+      const object = asTree(event.object);
+      // The resource version has expired or the watch failed, so the collection is listed again.
+      if (event.type === "ERROR") return "";
+      version = asText(asTree(object.metadata).resourceVersion) || version;
+      if (event.type === "DELETED") yield { kind: "removed", object };
+      else if (event.type !== "BOOKMARK") yield { kind: "changed", object };
+    }
+  } catch (error) {
+    if (!bounded.aborted) throw error;
+  }
+  return version;
+}
+
+async function* linesOf(
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<string, void, undefined> {
+  const decoder = new TextDecoder();
+  let rest = "";
+  for await (const part of body) {
+    const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
+    rest = lines.pop() ?? "";
+    if (rest.length > MAX_EVENT) {
+      throw new CodedError(
+        "resourceExhausted",
+        "An event of the Kubernetes API is too large for Batuta to read from the watch stream",
+      );
+    }
+    yield* lines.filter((line) => line.trim() !== "");
+  }
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One write of a template sync. @module */
+
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { Location } from "./faults.ts";
+
+/** One write of a sync. */
+export interface TemplateChange {
+  readonly verb: "create" | "update" | "delete";
+  /** An update has the version that it replaces, or 0 to replace any version. */
+  readonly resource: ResourceDraft;
+  /** The line of the template that defines the resource. */
+  readonly source?: Location | undefined;
+}
