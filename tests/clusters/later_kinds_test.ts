@@ -16,9 +16,13 @@ Deno.test("only the known controllers read lists that are filtered or copied on 
       .map((type) => `${name} ${type.split(".")[0]}`)
   );
   deepStrictEqual(readers.sort(), [
+    "config.ClusterMachineConfigStatusController LinkStatuses",
+    "incident.ConfigRollbackController LinkStatuses",
     "link.NodeTokenController LinkStatuses",
     "machine.MachineStatusController AddressStatuses",
     "machine.MachineStatusController LinkStatuses",
     "machine.MachineStatusController RouteStatuses",
+    "risk.ClusterRiskStatusController LinkStatuses",
+    "verification.ConfigVerificationController LinkStatuses",
   ]);
 });

@@ -119,6 +119,8 @@ class World {
         get: (_, name: keyof StateCore) =>
           name === "create" || name === "update"
             ? write.bind(undefined, name)
+            : name === "writability"
+            ? state.writability
             : (state[name] as () => unknown).bind(state),
       }),
       syncManifests: (sync) => {

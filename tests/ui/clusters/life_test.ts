@@ -12,6 +12,7 @@ import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests
 import { ANNOTATION_FROM_TEMPLATE, LABEL_ARCH, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { DEADLINE_MS } from "../../support/emulated_cluster.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";
 import { finishChecklist, followCreation, getFirstMachines } from "./first_run.ts";
@@ -45,7 +46,7 @@ uiTest(
       await stepper.locator('[aria-current="step"]').getByText(step).first().waitFor();
       await stepper.getByRole("link", { name: /^talos-/ }).first().waitFor();
       for (const machine of machines) machine.hangApi(undefined);
-      await stepper.waitFor({ state: "detached" });
+      await stepper.waitFor({ state: "detached", timeout: DEADLINE_MS });
     };
 
     await t.step("the checklist leads to a boot image", () => getFirstMachines(ui, page, machines));
