@@ -12,6 +12,8 @@ export interface LabMachine {
   /** The Talos stage in lower-case words; empty while it is unknown. */
   readonly stage: string;
   readonly cluster: string;
+  /** The server has seen it in maintenance mode, so a cluster can take it. */
+  readonly isFree: boolean;
   /** The machine's last error. A rebooting machine always has one. */
   readonly error: string;
 }
@@ -38,9 +40,11 @@ export function isRunning({ clusters }: LabStatus, id: string): boolean {
   );
 }
 
-/** Whether at least `count` machines are connected. */
+/** Whether at least `count` machines are connected, and can be used or are in use. */
 export function haveJoined({ machines }: LabStatus, count: number): boolean {
-  return machines.filter(({ isConnected }) => isConnected).length >= count;
+  return machines.filter(({ isConnected, isFree, cluster, stage }) =>
+    isConnected && (isFree || cluster !== "" || stage === "running")
+  ).length >= count;
 }
 
 /** The maximum number of machine rows in the table. Further machines are only counted. */

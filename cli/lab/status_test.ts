@@ -18,6 +18,7 @@ const machine = (changes: Partial<LabMachine> = {}): LabMachine => ({
   isConnected: true,
   stage: "running",
   cluster: "lab",
+  isFree: false,
   error: "",
   ...changes,
 });
@@ -40,10 +41,13 @@ Deno.test("isRunning() requires the named cluster to be running and ready", () =
   assert.equal(running({ id: "other" }), false);
 });
 
-Deno.test("haveJoined() counts connected machines", () => {
+Deno.test("haveJoined() counts connected machines whose state the server has read", () => {
   const status = { machines: [machine(), machine({ isConnected: false })], clusters: [] };
   assert.equal(haveJoined(status, 1), true);
   assert.equal(haveJoined(status, 2), false);
+  const added = (isFree: boolean) => [machine({ cluster: "", stage: "maintenance", isFree })];
+  assert.equal(haveJoined({ machines: added(false), clusters: [] }, 1), false);
+  assert.equal(haveJoined({ machines: added(true), clusters: [] }, 1), true);
 });
 
 Deno.test("renderTable() aligns columns and counts the machines beyond the row limit", () => {

@@ -34,6 +34,7 @@ export async function watchLab(
           Stage[snapshots.get(id)?.spec.machineStatus?.stage ?? Stage.UNKNOWN] ?? "",
         ),
         cluster: spec.cluster,
+        isFree: spec.maintenance,
         error: view(ClusterMachineStatus).get(id)?.spec.lastConfigError || spec.lastError,
       })),
       clusters: [...view(ClusterStatus)].sort(byId).map(([id, { spec }]) => ({
