@@ -5,7 +5,15 @@ import { createScreen } from "./screen.ts";
 import type { LabStatus } from "./status.ts";
 
 const status = (stage: string): LabStatus => ({
-  machines: [{ id: "m1", hostname: "h", isConnected: true, stage, cluster: "", error: "" }],
+  machines: [{
+    id: "m1",
+    hostname: "h",
+    isConnected: true,
+    stage,
+    cluster: "",
+    isFree: false,
+    error: "",
+  }],
   clusters: [],
 });
 
