@@ -9,6 +9,8 @@ import { commandGroup, serverCommand } from "./options.ts";
 const POLL_MS = 100;
 const TIMEOUT_MS = 60_000;
 
+const HOW_TO_LIST = '"batuta ctl get kubernetesversions" lists the offered versions.';
+
 /** The command `kubernetes-release`. */
 export function kubernetesReleaseCommand(): CommandUnknownOpts {
   return commandGroup(
@@ -22,7 +24,7 @@ export function kubernetesReleaseCommand(): CommandUnknownOpts {
         .argument("<version>", "Kubernetes version, such as 1.34.3")
         .action((version, options) => runRelease(version, true, options)),
     ],
-  );
+  ).addHelpText("after", `\n${HOW_TO_LIST}`).showHelpAfterError(HOW_TO_LIST);
 }
 
 async function runRelease(word: string, withdrawn: boolean, options: ConnectOptions) {

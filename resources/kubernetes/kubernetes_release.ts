@@ -46,8 +46,8 @@ export function isReleaseVersion(text: string): boolean {
   return /^1\.[1-9]\d?\.(?:0|[1-9]\d{0,2})(?:-(?:alpha|beta|rc)\.\d{1,2})?$/.test(text);
 }
 
-/** Ends a message about a version that is not offered. */
+/** Ends a message about a version that is not offered. A minor version stands for its first release. */
 export function howToOffer(version: string): string {
-  const shown = isReleaseVersion(version) ? version : "VERSION";
+  const shown = [version, `${version}.0`].find(isReleaseVersion) ?? "VERSION";
   return `an Admin can offer it with "${sh`batuta ctl kubernetes-release offer ${shown}`}"`;
 }
