@@ -21,7 +21,7 @@ import type { ConnectOptions } from "../connect.ts";
 import { confirmWrite } from "../plan/ask.ts";
 import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
-import { createReleaseRule, RELEASES_LATER } from "./release_rule.ts";
+import { createReleaseRule, howToReleaseLater, RELEASES_LATER } from "./release_rule.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import { withMachine } from "./operations.ts";
@@ -97,6 +97,7 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
       console.log(`it is not connected: its removal waits until it is back, or for "${command}"`);
     }
     if (releases && !isAway) console.log(`it is connected; ${RELEASES_LATER}`);
+    if (releases) console.log(howToReleaseLater(word));
     const isDue = createReleaseRule(isAway);
     const release = async (present: Node): Promise<void> => {
       const isConnected =
