@@ -2,6 +2,7 @@
 
 /** `batuta ctl history`: lists and shows the changes that clients made. @module */
 
+import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
@@ -71,6 +72,13 @@ function rowOf(change: PastChange, names: HostNames | undefined) {
   };
 }
 
+/** The message for an empty list. A search may be for an operation that changes no resource. */
+function whenEmpty(search: string): string {
+  if (search.trim() === "") return "no changes";
+  return "no changes match; operations such as a shutdown are in the audit log: " +
+    sh`batuta ctl audit --search ${search.trim()}`;
+}
+
 /** Lists the matching changes, or shows one change. */
 export async function runHistory(
   word: string | undefined,
@@ -95,7 +103,12 @@ export async function runHistory(
       })
       : { changes: [await history.readChange({ number })], total: 1 };
     const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
-    const layout = { key: "change", wide: [], dataOnly: ["number"], empty: "no changes" } as const;
+    const layout = {
+      key: "change",
+      wide: [],
+      dataOnly: ["number"],
+      empty: whenEmpty(search),
+    } as const;
     if (changes.length === 0 || !options.diff && number === undefined) {
       printRows(changes.map((change) => rowOf(change, names)), output, layout);
     } else {
