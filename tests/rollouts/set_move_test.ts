@@ -98,6 +98,7 @@ Deno.test("workers move between machine sets without a wipe", async (t) => {
     const { bootId } = second;
     const plan = await answer(apiPort, `machine move ${second.uuid} --to gpu`, "y");
     match(plan, /\+.*accelerated[^]*\[reboot\] Drains 1 machine[^]*\[y\/N\]/);
+    match(plan, /extensions of 1 machine: adds siderolabs\/iscsi-tools/);
     doesNotMatch(plan, /DATA LOSS|installs Talos/);
     await settled(() => has("accelerated")(second) && second.bootId !== bootId);
     await run(`cluster status ${CLUSTER} --wait --timeout 2m`);

@@ -34,6 +34,7 @@ import {
   readerOf,
   stayingIn,
 } from "./context.ts";
+import { predictExtensionChanges } from "./extension_changes.ts";
 import { predictRollout, whyHeld } from "./rollout.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 
@@ -113,6 +114,7 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       ...upgrade,
       words: (machines) => `Drains ${machines} and reboots those whose image changes`,
     }),
+    ...await predictExtensionChanges(context, cluster, [...by.version, ...by.image]),
     ...await predictRollout(context, by.release, {
       weight: Weight.REBOOTS,
       words: (machines) => `Applies the blocked changes to ${machines}, which may need a reboot`,
