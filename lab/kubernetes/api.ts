@@ -15,7 +15,7 @@ import { parseRelease } from "../../lib/lang/version.ts";
 import { listOrWatch } from "./collection.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 import { renderLease, renderNode, renderNodeTable, renderStaticPods } from "./node_object.ts";
-import { answerObjects, ObjectTable, resourcesOf } from "./objects.ts";
+import { answerObjects, apiGroups, ObjectTable, resourcesOf } from "./objects.ts";
 import { answerPods } from "./pods.ts";
 import {
   failure,
@@ -78,7 +78,8 @@ export function answerKubernetes(
     return json(200, { kind: "APIVersions", versions: ["v1"] });
   }
   if (method === "GET" && path === "/apis") {
-    return json(200, { kind: "APIGroupList", apiVersion: "v1", groups: [] });
+    const groups = state.objects === undefined ? [] : apiGroups();
+    return json(200, { kind: "APIGroupList", apiVersion: "v1", groups });
   }
   if (method === "GET" && path === "/apis/storage.k8s.io/v1/volumeattachments") {
     // Emulated pods have no volumes.

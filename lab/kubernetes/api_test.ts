@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { answerKubernetes } from "./api.ts";
 import type { KubernetesReply, KubernetesUser } from "./messages.ts";
 import { NodeTable } from "./node_table.ts";
+import { ObjectTable } from "./objects.ts";
 import { PodTable } from "./pod_table.ts";
 
 const ADMIN: KubernetesUser = { name: "admin", groups: ["system:masters"] };
@@ -36,6 +37,7 @@ function ask(
     isHealthy = true,
     nowMs = 2_000,
     body = "",
+    objects,
   }: {
     readonly user?: KubernetesUser | null;
     readonly nodes?: NodeTable;
@@ -43,12 +45,20 @@ function ask(
     readonly isHealthy?: boolean;
     readonly nowMs?: number;
     readonly body?: string;
+    readonly objects?: ObjectTable;
   } = {},
 ): KubernetesReply {
   const [path = "", query = ""] = target.split("?");
   return answerKubernetes(
     { method, path, query: new URLSearchParams(query), user: user ?? undefined, body },
-    { nodes, pods, isHealthy: () => isHealthy, version: "v1.34.1", nowMs: () => nowMs },
+    {
+      nodes,
+      pods,
+      ...objects && { objects },
+      isHealthy: () => isHealthy,
+      version: "v1.34.1",
+      nowMs: () => nowMs,
+    },
   );
 }
 
@@ -172,4 +182,11 @@ Deno.test("answerKubernetes() recreates a pod that tolerates the cordon, and rep
   assert.deepEqual(before.map(({ name }) => evict(name, nodes, pods).status), [201, 500, 403]);
   assert.equal(onNode().length, 3);
   assert.ok(onNode().every(({ uid }) => uid !== before[0]?.uid));
+});
+
+Deno.test("discovery leads from the short name ds to the DaemonSets", () => {
+  const get = (path: string) => ask("GET", path, { objects: new ObjectTable() });
+  assert.match(get("/apis").body as string, /"groupVersion":"apps\/v1"/);
+  assert.match(get("/apis/apps/v1").body as string, /"daemonsets"[^}]*"shortNames":\["ds"/);
+  assert.equal(bodyOf(get("/apis/apps/v1/daemonsets")).kind, "DaemonSetList");
 });

@@ -32,12 +32,31 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
   [`/apis/${RBAC}/v1`]: ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"],
 };
 
+const SHORT_NAMES: Readonly<Record<string, readonly string[]>> = {
+  ConfigMap: ["cm"],
+  DaemonSet: ["ds"],
+  Deployment: ["deploy"],
+  Namespace: ["ns"],
+  Service: ["svc"],
+  ServiceAccount: ["sa"],
+};
+
+/** The discovery response for the API groups of these kinds. */
+export function apiGroups() {
+  return Object.keys(KINDS).filter((path) => path.startsWith("/apis/")).map((path) => {
+    const [, , name, version] = path.split("/");
+    const preferredVersion = { groupVersion: `${name}/${version}`, version };
+    return { name, versions: [preferredVersion], preferredVersion };
+  });
+}
+
 /** The discovery response for the kinds of one API. */
 export function resourcesOf(base: string) {
   return (KINDS[base] ?? []).map((kind) => ({
     kind,
     name: `${kind.toLowerCase()}s`,
     singularName: kind.toLowerCase(),
+    shortNames: SHORT_NAMES[kind],
     namespaced: !/^(?:Cluster|Namespace)/.test(kind),
     verbs: ["delete", "get", "list", "patch", "watch"],
   }));
@@ -75,7 +94,10 @@ export function answerObjects(
 ): KubernetesReply | undefined {
   const { method, path, query } = request;
   if (`${path}/v1` in KINDS) return json(200, { kind: "APIGroup", versions: [{ version: "v1" }] });
-  if (path in KINDS) return json(200, { kind: "APIResourceList", resources: resourcesOf(path) });
+  if (path in KINDS) {
+    const groupVersion = path.replace(/^\/apis?\//, "");
+    return json(200, { kind: "APIResourceList", groupVersion, resources: resourcesOf(path) });
+  }
   const [, base = "", namespace, plural, name] =
     /^(.*?\/v1)(?:\/namespaces\/([^/]+))?\/([a-z]+)(?:\/([^/]+))?$/.exec(
       path.replaceAll("%3A", ":"),
