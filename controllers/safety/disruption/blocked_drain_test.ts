@@ -41,15 +41,23 @@ function configWith(field: string) {
 }
 
 Deno.test("only a blocked drain yields, and only to a change that needs no reboot", async () => {
-  const cases = [["DrainBlockedByPDB", LABEL, [true]], ["DrainBlockedByPDB", UDEV, []], [
-    "DrainingNode",
-    LABEL,
-    [],
-  ]] as const;
-  for (const [reasonCode, field, expected] of cases) {
+  const cases = [
+    ["DrainBlockedByPDB", "DrainBlockedByPDB", LABEL, [true]],
+    ["DrainBlockedByPDB", "DrainBlockedByPDB", UDEV, []],
+    ["DrainTimedOut", "DrainingNode", LABEL, [true]],
+    ["DrainingNode", "DrainingNode", LABEL, []],
+    // The record still repeats a pause that has ended.
+    ["ClusterPaused", "DrainingNode", LABEL, []],
+  ] as const;
+  for (const [reasonCode, blockerCode, field, expected] of cases) {
     const { put, drain, ports, reader } = createWorld();
     drain("w");
-    put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, reasonCode });
+    put(MachineDisruption, "w", {
+      purpose: Purpose.CONFIG,
+      step: Step.DRAIN,
+      reasonCode,
+      blockerCode,
+    });
     put(ClusterMachineConfigStatus, "x", WAITING);
     put(ClusterMachineConfig, "x", configWith(field));
     const cluster = put(Cluster, "c", {});
@@ -68,8 +76,8 @@ Deno.test("only a blocked drain yields, and only to a change that needs no reboo
 Deno.test("a blocked drain yields to the fix of a machine that was never ready", async () => {
   const { put, drain, ports, reader } = createWorld();
   drain("w");
-  const reasonCode = "DrainBlockedByPDB";
-  put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, reasonCode });
+  const blocked = { reasonCode: "DrainBlockedByPDB", blockerCode: "DrainBlockedByPDB" };
+  put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, ...blocked });
   put(ClusterMachineStatus, "x", { ready: false });
   put(ClusterMachineConfigStatus, "x", { ...WAITING, slotRequest: SlotRequest.UNHEALTHY });
   put(ClusterMachineConfig, "x", configWith(UDEV));

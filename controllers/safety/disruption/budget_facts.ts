@@ -63,6 +63,7 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kub
 import { machineLockOf } from "../rollout/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
@@ -216,10 +217,17 @@ async function listCandidates(
   return candidates;
 }
 
-function findDrainBlocker({ step, reason, reasonCode }: MachineDisruptionSpec): Reason | undefined {
+/**
+ * Why a drain makes no progress by itself. The record also repeats the budget's own waits, which must
+ * not come back as a blocker: the two controllers would pass a wait that has ended back and forth.
+ */
+function findDrainBlocker(
+  { step, reason, reasonCode, blockerCode }: MachineDisruptionSpec,
+): Reason | undefined {
   if (step !== Step.INSPECT && step !== Step.DRAIN) return undefined;
+  const isOwn = reasonCode === blockerCode || reasonCode === RemovalReason.DrainTimedOut.code;
   const wait = storedReason(reasonCode, reason);
-  return wait.severity === "progress" ? undefined : wait;
+  return isOwn && wait.severity !== "progress" ? wait : undefined;
 }
 
 /** For each machine that waits for the budget or its drain, what else waits for a rollout slot of its set. */

@@ -121,14 +121,15 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
 });
 
 Deno.test("the other machines are read whenever they could make a candidate wait", async () => {
+  const blocked = { reasonCode: "DrainBlockedByPDB", blockerCode: "DrainBlockedByPDB" };
   const cases = [
     ["w", {}, SERIAL, true],
     ["w", { step: Step.READY }, SERIAL, false],
     ["w", {}, {}, false],
     ["a", {}, {}, true],
     ["w", { purpose: Purpose.REMOVAL }, {}, true],
-    ["w", { step: Step.INSPECT, reasonCode: "DrainBlockedByPDB" }, {}, true],
-    ["w", { reasonCode: "DrainBlockedByPDB" }, {}, false],
+    ["w", { step: Step.INSPECT, ...blocked }, {}, true],
+    ["w", blocked, {}, false],
   ] as const;
   for (const [index, [id, candidate, annotations, isRead]] of cases.entries()) {
     const world = createWorld();
