@@ -50,6 +50,9 @@ import type { World } from "./world.ts";
 
 const LOST = new CodedError("unavailable", "The message is lost");
 
+/** More writes at one instant are a busy loop. */
+const WRITES_PER_MACHINE = 1_000;
+
 /** A server that runs until it crashes. */
 export class Server {
   readonly adapters: Adapters;
@@ -59,6 +62,7 @@ export class Server {
   readonly #life = new AbortController();
   /** The number of writes and changing calls, before and after each, until the crash. */
   #pointsLeft = Infinity;
+  #writes = { atMs: 0, count: 0 };
 
   constructor(world: World, oracle: Oracle, metrics = noMetrics) {
     const { clock, chance } = world;
@@ -72,6 +76,7 @@ export class Server {
     const faulty = faultyState(world.state, {
       before: ({ verb }) => {
         if (verb === "get" || verb === "list" || verb === "watchKind") return;
+        this.#countWrite();
         mayFail(0.1, true);
         if (chance.happens(world.slowRate / 10)) return clock.sleep(1);
       },
@@ -96,6 +101,15 @@ export class Server {
       sliceMs: Infinity,
       onFatal: (error) => world.violate("fatal", String(error)),
     });
+  }
+
+  /** Virtual time stands still while controllers wake each other, so a busy loop would never end. */
+  #countWrite(): void {
+    const world = this.#world;
+    if (this.#writes.atMs !== world.nowMs) this.#writes = { atMs: world.nowMs, count: 0 };
+    if (++this.#writes.count !== WRITES_PER_MACHINE * world.machines.length) return;
+    world.violate("progress", "controllers keep writing while no time passes");
+    this.#pointsLeft = -1;
   }
 
   get isDead(): boolean {
