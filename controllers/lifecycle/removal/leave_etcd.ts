@@ -113,9 +113,10 @@ export function memberOf(
     : left.some((member) => member.hostname === nodename || hasAddress(member));
   if (!isUnclear) return undefined;
   const names = left.map(memberName).join(", ");
-  throw new CodedError(
-    "failedPrecondition",
-    `Cannot tell which etcd member belongs to the machine: no other machine claims ${names}; ` +
-      'remove the right member manually, or run "batuta ctl machine release"',
+  throw new BlockedError(
+    RemovalReason.RemovalBlocked(
+      `Cannot tell which etcd member belongs to the machine: no other machine claims ${names}; ` +
+        'remove the right member manually, or run "batuta ctl machine release"',
+    ),
   );
 }

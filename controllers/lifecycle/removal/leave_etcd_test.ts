@@ -4,6 +4,7 @@ import { deepStrictEqual, match, strictEqual, throws } from "node:assert/strict"
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import { fakeEtcd, fakeMember, fakeTarget } from "../../safety/etcd/testing.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";
 import type { EtcdMembership } from "./removal_facts.ts";
 import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
@@ -55,7 +56,7 @@ Deno.test("memberOf() does not guess", () => {
   for (const [what, unknown, change] of cases) {
     throws(
       () => memberOf([unknown, ...OTHERS], { ...LEAVING, ...change }),
-      { code: "failedPrecondition" },
+      (error) => error instanceof BlockedError && error.reason.code === "RemovalBlocked",
       what,
     );
   }
