@@ -23,6 +23,7 @@ import {
   RequestedRebootSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import type { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
@@ -330,7 +331,11 @@ function reboot(situation: Situation): Move {
     const waiting = RebootInProgress("the machine is rebooting");
     return { changes: { reboot: { ...progress, boot: "" } }, waiting, retryAfterMs: 0 };
   }
-  if (verdict?.isPassed) return { call: "deleteRequest", retryAfterMs: 0 };
+  // A machine that still waits for its first configuration has no health gate to pass.
+  const isUnconfigured = progress.boot !== boot &&
+    !situation.config?.spec.clusterMachineConfigSha256 &&
+    situation.evidence?.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
+  if (verdict?.isPassed || isUnconfigured) return { call: "deleteRequest", retryAfterMs: 0 };
   const finding = verdict?.reason ?? "the machine is rebooting";
   const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
   return {

@@ -6,6 +6,8 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { liveStatus } from "../health/testing.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,
@@ -138,6 +140,11 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
     { ...REBOOT, boot: "2", verdict: { isPassed: true, reason: "" } },
     /deleteRequest/,
   ],
+  "ends the reboot of a machine without a configuration when it is back": [REBOOTING, {
+    ...REBOOT,
+    boot: "2",
+    evidence: { live: { ...liveStatus(false), stage: Stage.MACHINE_STAGE_MAINTENANCE } },
+  }, /deleteRequest/],
   "drops a reboot that another operation has done": [{}, { ...REBOOT, boot: "2" }, /deleteRequest/],
 };
 
