@@ -33,7 +33,12 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterRepairStatus,
@@ -127,6 +132,10 @@ async function gatherSlotFacts(
     summaries.filter(({ spec }) => storedCondition(spec, clock.nowMs()) === "broken")
       .map(({ metadata }) => metadata.id),
   );
+  const wereReady = new Set(
+    summaries.filter(({ metadata }) => ANNOTATION_WAS_READY in metadata.annotations)
+      .map(({ metadata }) => metadata.id),
+  );
   const byId = new Map(statuses.map((status) => [status.metadata.id, status]));
   const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
   const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
@@ -149,6 +158,7 @@ async function gatherSlotFacts(
     .map((member) => ({
       ...member,
       isBroken: broken.has(member.id),
+      isNew: !wereReady.has(member.id),
       isWaiting: waiting.has(member.id),
       goesFirst: rebootFree.has(member.id),
     }));

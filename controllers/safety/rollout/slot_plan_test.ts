@@ -169,6 +169,18 @@ Deno.test("planSlots() stops when a changed machine has become unhealthy, and sa
   match(reason ?? "", /stopped: a is unhealthy after the patch: kubelet is not running/);
 });
 
+Deno.test("planSlots() lets a stopped rollout fix a worker that has never been ready", () => {
+  const holdersOf = (state: Partial<SlotMember>) => {
+    const members = [member("a"), member("c", { slotRequest: SlotRequest.UNHEALTHY, ...state })];
+    return planned({ ...afterRegression(NO_KUBELET), members, limit: 3 }).holders.length;
+  };
+  const states = [{ isBroken: true, isNew: true }, { isBroken: true }, { isNew: true }];
+  deepStrictEqual(states.map(holdersOf), [1, 0, 0]);
+  const members = [member("a"), member("c", { ...WANTS, isBroken: true, isNew: true })];
+  const current = { ...FACTS.current, slots: held("a") };
+  strictEqual(planned({ ...afterRegression(NO_KUBELET), members, current }).holders.length, 2);
+});
+
 Deno.test("planSlots() gives the next change only to the broken machine, and tolerates nothing", () => {
   const { spec } = planSlots({
     ...FACTS,

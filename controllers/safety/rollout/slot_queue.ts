@@ -32,6 +32,8 @@ export interface SlotMember extends WaveMember {
   readonly isSkipped: boolean;
   /** By `health/condition.ts`. */
   readonly isBroken?: boolean;
+  /** It has never been ready in this cluster. */
+  readonly isNew?: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
@@ -134,9 +136,13 @@ export function candidatesOf(facts: SlotFacts): SlotMember[] {
   const { hold, current: { slots }, limit, upgradeLimit = limit, etcd } = facts;
   const regressions = new Map(facts.regressions?.map((each) => [each.machine, each.findings]));
   const isStopped = findStop(facts) !== undefined;
+  // A worker that has never been ready may have joined with the same fault, and has no pods to lose.
+  const failedToJoin = ({ isBroken, isNew }: SlotMember) => isBroken && isNew && etcd === undefined;
   // A stopped rollout changes only the machines that it broke: the change may be their fix.
-  const allowed = queueOf(facts).filter(({ id, isExempt, purpose }) =>
-    (hold === undefined || isExempt) && (!isStopped || regressions.has(id) || purpose === "repair")
+  const mayNeedFix = (member: SlotMember) =>
+    regressions.has(member.id) || member.purpose === "repair" || failedToJoin(member);
+  const allowed = queueOf(facts).filter((member) =>
+    (hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
   );
   // The machines that a wave has broken are down anyway.
   const reverted = allowed.filter(({ id, isBroken, findChange }) =>
@@ -159,8 +165,9 @@ export function candidatesOf(facts: SlotFacts): SlotMember[] {
   // No slot is free, but a machine whose kubelet or etcd this rollout broke still gets one: it is
   // down anyway, and the slot holder may be unable to recover before it does.
   const vital = etcd === undefined ? "kubelet" : "etcd";
-  return allowed.filter(({ id, isBroken }) =>
-    isBroken && regressions.get(id)?.some(({ check }) => check === vital)
+  return allowed.filter((member) =>
+    member.isBroken && regressions.get(member.id)?.some(({ check }) => check === vital) ||
+    regressions.size > 0 && failedToJoin(member)
   ).slice(0, 1);
 }
 
