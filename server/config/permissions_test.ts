@@ -32,6 +32,14 @@ Deno.test("a default server uses one directory and one variable, and runs nothin
   });
 });
 
+Deno.test("the tasks that start a server grant the system information that it reads", () => {
+  const { tasks } = JSON.parse(Deno.readTextFileSync(new URL("../../deno.json", import.meta.url)));
+  for (const name of ["serve", "lab"]) {
+    const granted = /--allow-sys=(\S+)/.exec(tasks[name])?.[1]?.split(",");
+    deepStrictEqual(granted, permissionsOf({}).sys, name);
+  }
+});
+
 Deno.test("keys and certificates are readable, and only data directories are writable", () => {
   const { read, write, env } = permissionsOf({
     state: {
