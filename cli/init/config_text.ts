@@ -114,8 +114,6 @@ state:
 # Events and kernel logs of machines.
 machineStore:
   path: ${inData("machines.sqlite")}
-  # They may contain secrets, so the state key encrypts them too.
-  encrypt: true
 
 ${imagesText(settings)}
 

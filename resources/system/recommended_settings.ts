@@ -15,6 +15,8 @@ export interface RecommendedSetting {
   readonly effect: string;
   /** A server with `registry.offline` does not need it. */
   readonly needsInternet?: true;
+  /** A server whose state is in memory has no key, and refuses the setting. */
+  readonly needsStateKey?: true;
 }
 
 /** All recommended settings. */
@@ -50,6 +52,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   key: "risks.stagedGitUpgrades",
   value: true,
   effect: "Newer versions in a git source reach one cluster first, then the others in waves.",
+}, {
+  key: "machineStore.encrypt",
+  value: true,
+  effect: "The state key encrypts new events and kernel logs, which may contain secrets.",
+  needsStateKey: true,
 }, {
   key: "kubernetesReleases.discover",
   value: true,

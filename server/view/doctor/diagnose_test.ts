@@ -29,7 +29,7 @@ async function setUp() {
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://batuta.example.org:8090",
     wireguard: { advertisedEndpoint: "batuta.example.org:50180" },
-    state: { kind: "memory" },
+    state: { sqlite: { path: "/state.sqlite" }, key: { env: "KEY" } },
     talosVersions: [{ version: "1.12.11", kubernetes: ["1.34.1"] }],
   }));
   const facts = { state, config, configPath: "/a b/batuta.yaml", nowMs: 0, problems: [] };
@@ -68,6 +68,16 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   ok(findings.length > 0 && findings.every(({ cluster }) => cluster === "prod"));
   ok(!JSON.stringify(findings).includes("/a b"));
   match(skipped.join(), /server's backups.*notification.*configuration/);
+});
+
+Deno.test("diagnose() recommends encrypted machine logs only to a server with a state key", async () => {
+  const { config, find } = await setUp();
+  const recommends = async (kind: "memory" | "sqlite") =>
+    (await find("RecommendedSettingOff", {
+      config: { ...config, state: { ...config.state, kind } },
+    }))
+      .some(({ message }) => message.includes("machineStore.encrypt"));
+  deepStrictEqual([await recommends("sqlite"), await recommends("memory")], [true, false]);
 });
 
 Deno.test("diagnose() reports a recovery key that does not open the server's backups", async () => {

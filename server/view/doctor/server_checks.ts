@@ -86,8 +86,9 @@ export function checkRecoveryKeys({ config, configPath }: DoctorFacts): Finding[
 
 /** Compares the running configuration with that of a new server. */
 export function checkSettings({ config, configPath }: DoctorFacts): Finding[] {
-  return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect, needsInternet }) => {
+  return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect, needsInternet, needsStateKey }) => {
     if (needsInternet && config.registry.offline) return [];
+    if (needsStateKey && config.state.kind === "memory") return [];
     const own = key.split(".").reduce<unknown>((at, name) => Reflect.get(Object(at), name), config);
     return own ? [] : findingOf(DoctorReason.RecommendedSettingOff(`${key} is off`), {
       nextStep: `${effect} ${DoctorReason.RecommendedSettingOff.nextStep}`,
