@@ -13,6 +13,11 @@ import type { Command } from "commander";
 import { join } from "node:path";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { DOCUMENT } from "../server/config/document.ts";
+import { CHANGES_ROUTE } from "../server/json_api/changes.ts";
+import { createOpenApiRoute } from "../server/json_api/openapi.ts";
+import { OPERATION_ROUTES } from "../server/json_api/operation_routes.ts";
+import { RESOURCE_ROUTES } from "../server/json_api/resource_routes.ts";
+import { createRpcRoute } from "../server/json_api/rpc_routes.ts";
 import { MODULE_STATES } from "../soulstack/destiny/modules/catalogue.ts";
 import { describeOpenApi } from "../soulstack/keeper/api/description.ts";
 import { KEEPER_DOCUMENT } from "../soulstack/keeper/config/config.ts";
@@ -84,6 +89,18 @@ function listServerRoutes(files: readonly string[]): string[] {
   );
 }
 
+function listJsonRoutes(): string[] {
+  const routes = [
+    ...OPERATION_ROUTES,
+    CHANGES_ROUTE,
+    ...RESOURCE_ROUTES,
+    createRpcRoute(new Map()),
+  ];
+  return [...routes, createOpenApiRoute(routes)].flatMap(({ method, path, query }) =>
+    ["", ...query.map((name) => `?${name}`)].map((end) => `route json ${method}:${path}${end}`)
+  );
+}
+
 function listKeeperRoutes(): string[] {
   const { paths } = describeOpenApi() as { paths: Record<string, object> };
   return Object.entries(paths).flatMap(([path, methods]) =>
@@ -101,6 +118,7 @@ export async function listInterface(): Promise<string[]> {
       schema.describe("").map(({ path }) => `configuration ${name} ${path}`)
     ),
     ...listServerRoutes(files),
+    ...listJsonRoutes(),
     ...listKeeperRoutes(),
     ...CATALOGUE.map(({ namespace, type }) => `resource ${namespace} ${type}`),
     ...CATALOGUE.filter(({ access }) => access !== "hidden")
