@@ -87,7 +87,7 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
     },
   );
   await t.step("the real API server goes through a rotation", async () => {
-    match(await site.run(0, "rotate", "kubernetes-ca"), /rotated; restart the pods/);
+    match(await site.run(0, "rotate", "kubernetes-ca"), /rotated; restart your own pods/);
     deepStrictEqual(await objects(), before);
   });
 });
