@@ -174,10 +174,14 @@ for (
         ["errand-list", "errand.list"],
         ["schedule-list", "cadence.list"],
         ["schedule-runs-drift", "cadence.runs", { cadence_id: "drift" }],
-        ["incarnation-get-demo", "incarnation.get", { name: "demo" }],
-        ["incarnation-get-locked", "incarnation.get", { name: "locked" }],
         ["incarnation-history-demo", "incarnation.history", { name: "demo" }],
       ];
+      for (const path of recording.list("expected")) {
+        const [, file = "", kind, id] = /^((\w+)-get-(\w+))\.yaml$/.exec(path) ?? [];
+        if (kind === "incarnation") calls.push([file, "incarnation.get", { name: id }]);
+        if (kind === "batch") calls.push([file, "voyage.get", { voyage_id: id }]);
+        if (kind === "errand") calls.push([file, "errand.get", { errand_id: id }]);
+      }
       for (const [file, name, input] of calls) {
         await compareReply(admin, recording, file, name, input);
       }
