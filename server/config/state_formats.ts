@@ -55,8 +55,12 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
   6: [
     "Changes, upgrades and reboots are tested with short-lived pods and a Service in kube-system.",
     "A patch that was rolled back is held. An older server would roll it out again.",
-    "A removal waits while its machine is unreachable. An older server " +
-    "would wipe the machine.",
+    "A removal keeps waiting for its health checks and its drain through an outage. An older " +
+    "server would wipe the machine.",
+    "The inputs of each machine's configuration are recorded. A running machine keeps its " +
+    "configuration until a user changes one of them.",
+    "The server sets the taints and role labels of workers. A stored taint that never took effect " +
+    "waits for an acknowledgement.",
   ],
 };
 
