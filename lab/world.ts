@@ -77,8 +77,8 @@ export interface ClusterWorld {
   readonly apis: Map<string, PeerApi>;
   /** The entries of the public discovery service by hostname, encoded once for all members. */
   readonly members: Map<string, EncodedSpec>;
-  /** Code that changes `members` must fire this signal. */
-  readonly membersChanged: Signal;
+  /** Code that changes an entry of `members` must call these with its name. */
+  readonly memberListeners: Set<(name: string) => void>;
   /** Fires at every change of etcd. */
   readonly changed: Signal;
 }
@@ -135,7 +135,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
         machines: new Set(),
         apis: new Map(),
         members: new Map(),
-        membersChanged: createSignal(),
+        memberListeners: new Set(),
         changed,
       };
       clusters.set(id, made);

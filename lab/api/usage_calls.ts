@@ -117,8 +117,10 @@ function containersOf(boot: Boot, { namespace, driver }: ContainersRequest) {
     throw new CodedError("unknown", "CRI inspector is supported only for K8s namespace");
   }
   const [cluster, node] = [clusterIdOf(boot), boot.kubernetes.kubeletSpec?.nodeName];
-  const pods = cluster === undefined ? [] : boot.core.world.cluster(cluster).pods.list();
-  return pods.filter((pod) => pod.node === node).flatMap(({ uid, ...pod }) => {
+  const pods = cluster === undefined || node === undefined
+    ? []
+    : boot.core.world.cluster(cluster).pods.list(node);
+  return pods.flatMap(({ uid, ...pod }) => {
     const podId = `${pod.namespace}/${pod.name}`;
     const common = { namespace, podId, uid };
     return [

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import { answerKubernetes } from "./api.ts";
 import type { KubernetesReply, KubernetesUser } from "./messages.ts";
 import { NodeTable } from "./node_table.ts";
@@ -189,4 +190,21 @@ Deno.test("discovery leads from the short name ds to the DaemonSets", () => {
   assert.match(get("/apis").body as string, /"groupVersion":"apps\/v1"/);
   assert.match(get("/apis/apps/v1").body as string, /"daemonsets"[^}]*"shortNames":\["ds"/);
   assert.equal(bodyOf(get("/apis/apps/v1/daemonsets")).kind, "DaemonSetList");
+});
+
+Deno.test("answerKubernetes(): a watch of a node's pods reports their changes, and no others", async () => {
+  const nodes = tableOf("one", "two");
+  const pods = new PodTable(nodes, () => 2_000);
+  const path = "/api/v1/pods?fieldSelector=spec.nodeName=two&resourceVersion=";
+  const { resourceVersion } = bodyOf(ask("GET", `${path}0`, { nodes, pods })).metadata as Tree;
+  const { body } = ask("GET", `${path}${resourceVersion}&watch=1`, { nodes, pods });
+  pods.setCniCrashing("one", true);
+  pods.setCniCrashing("two", true);
+  pods.setCniCrashing("two", false);
+  const events: string[] = [];
+  for await (const line of body as ReadableStream<string>) {
+    const { type, object } = JSON.parse(line);
+    if (events.push(`${type} ${object.metadata.name} ${line.includes("CrashLoop")}`) === 2) break;
+  }
+  assert.deepEqual(events, ["MODIFIED kube-flannel-two true", "MODIFIED kube-flannel-two false"]);
 });

@@ -89,7 +89,7 @@ async function postStatus(
     post();
     if (nodes.find(name)?.isReady !== isReady) nodes.edit(name, { isReady });
     await untilAny(
-      [core.changed, changed, objects.changed, nodes],
+      [core.changed, changed, objects.changed, nodes.changesOf(name)],
       () =>
         !isConnected() || isAbandoned() || kubernetes.pods !== pods || boot.config !== config ||
         !isReady && hasPodNetwork(cluster),

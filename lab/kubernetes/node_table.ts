@@ -166,6 +166,13 @@ export class NodeTable {
     return () => void this.#listeners.delete(listener);
   }
 
+  /** The changes of one node. */
+  changesOf(name: string): { subscribe(listener: () => void): () => void } {
+    return {
+      subscribe: (listener) => this.subscribe(({ node }) => node.spec.name === name && listener()),
+    };
+  }
+
   #store(node: NodeRecord): NodeRecord {
     const metadata = node.silentSinceMs === undefined
       ? updatedByTalos(node.metadata, node.spec)

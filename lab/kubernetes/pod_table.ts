@@ -119,10 +119,11 @@ export class PodTable {
     this.changed.fire();
   }
 
-  /** All pods. */
-  list(): PodRecord[] {
+  /** All pods, or those of one node. */
+  list(nodeName?: string): PodRecord[] {
+    const nodes = nodeName === undefined ? this.#nodes.list() : this.#nodes.find(nodeName) ?? [];
     const daemons = this.#hasCni() ? DAEMONS : ["kube-proxy"];
-    const onNodes = this.#nodes.list().flatMap((node) => [
+    const onNodes = [nodes].flat().flatMap((node) => [
       ...(node.spec.isControlPlane ? STATIC : []).map((name) => podOf(name, node, "Node")),
       ...daemons.map((name) => podOf(name, node, "DaemonSet")),
     ]).map((pod) => ({
@@ -131,7 +132,8 @@ export class PodTable {
       ...this.#crashing.has(pod.name) &&
         { containers: pod.containers.map((each) => ({ ...each, waiting: "CrashLoopBackOff" })) },
     }));
-    return [...onNodes, ...[...this.#replicas.values()].map(({ pod }) => pod)];
+    const replicas = this.#replicas.values().map(({ pod }) => pod);
+    return [...onNodes, ...replicas.filter(({ node }) => node === (nodeName ?? node))];
   }
 
   /** Evicts a pod, unless its PodDisruptionBudget forbids it. */
@@ -204,6 +206,7 @@ export class PodTable {
   /** Puts each pending pod of a workload on the node that has the fewest of its pods. */
   #place(deployment: Deployment): void {
     const byNode = Map.groupBy(this.#replicasOf(deployment), ({ pod }) => pod.node);
+    if (!byNode.has("")) return;
     const loads = this.#nodesFor(deployment)
       .map(({ spec: { name } }) => ({ name, count: byNode.get(name)?.length ?? 0 }));
     for (const { pod } of byNode.get("") ?? []) {

@@ -53,17 +53,25 @@ function list(
   );
 }
 
-/** The watch cache ignores `limit`. */
+/** The watch cache has an index by node, and ignores `limit`. */
 function fromWatchCache(
   request: KubernetesRequest,
   pods: PodTable,
   nowMs: number,
 ): KubernetesReply {
   const query = new URLSearchParams({ fieldSelector: request.query.get("fieldSelector") ?? "" });
-  const select = () => selectPage(pods.list().map(renderPod), query, POD_FIELDS, nowMs);
+  const node = /^spec\.nodeName=([^=,]*)$/.exec(query.get("fieldSelector") ?? "")?.[1];
+  let records = pods.list(node);
+  const select = () => selectPage(records.map(renderPod), query, POD_FIELDS, nowMs);
   const first = select();
   const list = (page = select()) => "items" in page ? page.items : [];
-  return "items" in first ? listOrWatch(request, "Pod", list, pods.changed.subscribe) : first;
+  const subscribe = (listener: () => void) =>
+    pods.changed.subscribe(() => {
+      const before = records;
+      records = pods.list(node);
+      if (JSON.stringify(records) !== JSON.stringify(before)) listener();
+    });
+  return "items" in first ? listOrWatch(request, "Pod", list, subscribe) : first;
 }
 
 /** As in the kubelet, a container that waits for a restart has the log of its last run. */

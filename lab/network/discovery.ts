@@ -82,26 +82,26 @@ async function discover(boot: Boot, cluster: ClusterWorld, signal: AbortSignal):
   });
   // Without any service, Talos finds its peers through Kubernetes.
   if (reach.assumed !== undefined || urls.length === 0) {
-    const onChange = (): void => publish("shared", cluster.members);
+    publish("shared", cluster.members);
+    const onChange = (name: string): void => publishMember(boot, name, [...sources.values()]);
     tasks.push(shareEntry(cluster, own.nodename, ownSpec, onChange, signal));
   }
   await Promise.all(tasks);
 }
 
 async function shareEntry(
-  { members, membersChanged }: ClusterWorld,
+  { members, memberListeners }: ClusterWorld,
   name: string,
   spec: EncodedSpec,
-  onChange: () => void,
+  onChange: (name: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
   members.set(name, spec);
-  const unsubscribe = membersChanged.subscribe(onChange);
-  membersChanged.fire();
+  for (const listener of memberListeners.add(onChange)) listener(name);
   await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
-  unsubscribe();
+  memberListeners.delete(onChange);
   members.delete(name);
-  membersChanged.fire();
+  for (const listener of memberListeners) listener(name);
 }
 
 function affiliateOf(boot: Boot): Affiliate {
@@ -132,6 +132,12 @@ function memberOf(
       ...controlPlane && { controlPlane: { apiServerPort: BigInt(controlPlane.apiServerPort) } },
     }),
   );
+}
+
+function publishMember({ resources }: Boot, name: string, sources: readonly Members[]): void {
+  const spec = sources.findLast((source) => source.has(name))?.get(name);
+  if (spec === undefined) resources.remove(MEMBERS.type, name);
+  else resources.putEncoded(MEMBERS.type, name, spec);
 }
 
 function publishMembers({ resources }: Boot, sources: readonly Members[]): void {
