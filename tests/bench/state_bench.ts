@@ -32,7 +32,8 @@ const READS: readonly Measurement[] = [
   ["Get", 64],
   ["List", sized(10_000, 100)],
   ["Watch", 1],
-  ["Watch", sized(1_000, 10)],
+  // A connection has at most 1,000 streams, and the updates need one.
+  ["Watch", sized(500, 10)],
 ];
 
 const program = await compileGo(new URL("state_peer/", import.meta.url), "state_peer");
