@@ -40,10 +40,14 @@ const daemons = programs.map((program, at) => {
 
 async function showMemory(name: string): Promise<void> {
   await systemClock.sleep(SETTLE_MS);
-  const [own = NaN, peerValue] = await Promise.all(
-    daemons.map(async ({ pid }) => await residentKib(pid) / 1024),
-  );
-  show(name, own, "MiB", peerValue === undefined ? undefined : { peer: "baseline", peerValue });
+  // The rest of the RSS is pages of the executable, which the kernel may drop at any time.
+  for (const [part, suffix] of [["VmRSS", ""], ["RssAnon", ", anonymous"]] as const) {
+    const [own = NaN, peerValue] = await Promise.all(
+      daemons.map(async ({ pid }) => await residentKib(pid, part) / 1024),
+    );
+    const peer = peerValue === undefined ? undefined : { peer: "baseline", peerValue };
+    show(name + suffix, own, "MiB", peer);
+  }
 }
 
 await untilConnected(stack);
