@@ -27,7 +27,13 @@ import {
   ClusterMachine,
   ClusterMachineIdentity,
 } from "../../../resources/cluster/cluster_machine.ts";
-import { findMachineNode, type MachineNode, readCordon, whyDrainIsVoid } from "./machine_node.ts";
+import {
+  findMachineNode,
+  type MachineNode,
+  readCordon,
+  whyDrainIsVoid,
+  whyNodeMayExist,
+} from "./machine_node.ts";
 import type { ClearedTarget, TalosTarget } from "../../../talos/target.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -180,6 +186,9 @@ async function readEvidence(
       await readCordon(ports.kubernetes, node, granted.spec, signal),
     )
     : undefined;
+  const unnamed = node === undefined && purpose === Purpose.REMOVAL && applies("drain", guarded)
+    ? await whyNodeMayExist(ports.kubernetes, machine, reader, signal)
+    : undefined;
   let quorum: Reason | undefined;
   if (planes.length > 0 && applies("quorum", guarded)) {
     const announced = listUnavailable(ports.talos);
@@ -199,7 +208,7 @@ async function readEvidence(
     : undefined;
   return {
     ...guarded,
-    drain,
+    drain: drain ?? unnamed,
     quorum,
     data,
     budget: granted && await checkBudget(cluster, granted, context),

@@ -44,6 +44,7 @@ import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 
 const INTENTS = {
@@ -124,6 +125,10 @@ const CHANGES = {
   leaseExpired: (w, id) => w.expired = id,
   noChecks: (w) => w.put(Cluster, "c", {}, { [SETTINGS.healthChecks.key]: undefined }),
   noNode: (w, id) => w.put(ClusterMachineIdentity, id, { nodename: "" }),
+  unregistered: (w, id) => w.nodes = w.nodes.filter(({ name }) => name !== id),
+  otherUnnamed: (w) => w.put(ClusterMachineIdentity, "x", { nodename: "" }),
+  withUuids: (w) => w.nodes = w.nodes.map(({ name }) => ({ name, systemUUID: name })),
+  disconnected: (w, id) => w.put(Machine, id, { connected: false }),
   notBootstrapped: (w) => w.put(ClusterBootstrapStatus, "c", { bootstrapped: false }),
   halfOfLeasesExpired: (w) => w.expired = "awx",
 } satisfies Record<string, Change>;
@@ -142,6 +147,7 @@ function check(world: World, operation: keyof typeof INTENTS, id: string, change
 const BROKEN = ["unready", "lasting"] as const;
 const BUDGET = "DisruptionBudgetExhausted";
 const DATA = "HealthCheckFailed";
+const UNNAMED = "RemovalBlocked";
 const QUORUM = "EtcdQuorumAtRisk";
 
 const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
@@ -177,7 +183,17 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["reboot", ["otherDown", "uncordoned", "waived", "restoring", ...BROKEN]],
   ["repair", ["otherDown", "unready"], BUDGET],
   ["wipe", ["otherDraining"]],
-  ["wipe", ["lastReplica", "noNode"]],
+  ["wipe", ["noNode"], UNNAMED],
+  ["wipe", ["noNode", "withUuids", ...BROKEN], UNNAMED],
+  ["wipe", ["noNode", "unregistered", "noApi"], UNNAMED],
+  ["wipe", ["noNode", "unregistered", "otherUnnamed"], UNNAMED],
+  ["wipe", ["noNode", "unregistered", "otherUnnamed", "withUuids"]],
+  ["wipe", ["noNode", "unregistered", "lastReplica"]],
+  ["wipe", ["noNode", "notBootstrapped", "noApi"]],
+  ["leaveEtcd", ["noNode"], UNNAMED],
+  ["leaveEtcd", ["noNode", "disconnected"]],
+  ["release", ["noNode"]],
+  ["reboot", ["noNode"]],
   ["wipe", ["lastReplica", "noChecks"]],
   ["repair", ["uncordoned"]],
   ["wipe", ["otherWiping"], DATA],

@@ -3,7 +3,10 @@
 /** Finds the Kubernetes node of a machine, and whether its drain still holds. @module */
 
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -48,12 +51,59 @@ export async function findMachineNode(
 ): Promise<MachineNode | undefined> {
   const clusterId = labels[LABEL_CLUSTER] ?? "";
   const name = await findNodeName(id, reader);
-  const cluster = await findKubernetesTarget(clusterId, reader);
-  const bootstrap = await reader.find(ClusterBootstrapStatus, clusterId);
-  if (!name || cluster === undefined || bootstrap?.spec.bootstrapped === false) return undefined;
+  const cluster = await findKubernetes(clusterId, reader);
+  if (!name || cluster === undefined) return undefined;
   const isLeaving = await isStaying(id, reader) === false &&
     (await reader.find(Cluster, clusterId))?.metadata.phase === "running";
   return { cluster, name, isShared: isLeaving && await isNameKept(name, clusterId, reader) };
+}
+
+async function findKubernetes(
+  id: string,
+  reader: NodeReader,
+): Promise<KubernetesTarget | undefined> {
+  const bootstrap = await reader.find(ClusterBootstrapStatus, id);
+  return bootstrap?.spec.bootstrapped === false
+    ? undefined
+    : await findKubernetesTarget(id, reader);
+}
+
+/**
+ * Why a connected machine without a node name must not leave. Its kubelet can register although its
+ * Talos API never answers, so it has no Node only if every Node belongs to another machine.
+ */
+export async function whyNodeMayExist(
+  kubernetes: Pick<DrainPort, "listNodes">,
+  { metadata: { id, labels } }: Labelled,
+  reader: NodeReader,
+  signal: AbortSignal,
+): Promise<Reason | undefined> {
+  const clusterId = labels[LABEL_CLUSTER] ?? "";
+  const cluster = await findKubernetes(clusterId, reader);
+  if (cluster === undefined || !(await reader.find(Machine, id))?.spec.connected) return undefined;
+  const refuse = (doubt: string) =>
+    RemovalReason.RemovalBlocked(
+      `the machine has not reported its node name, and ${doubt}: restart the machine, or wipe it ` +
+        `without a drain with "${sh`batuta ctl machine release ${id}`}"`,
+    );
+  const nodes = await kubernetes.listNodes(cluster, { signal }).catch((error) => {
+    if (codeOf(error) === undefined || signal.aborted) throw error;
+  });
+  if (!nodes) return refuse("the Kubernetes API does not list the Nodes");
+  const ofCluster = { labels: { [LABEL_CLUSTER]: clusterId } };
+  const names = new Set(
+    (await reader.list(ClusterMachineIdentity, ofCluster))
+      .filter(({ metadata }) => metadata.id !== id).map(({ spec }) => spec.nodename),
+  );
+  const others = new Set(
+    (await reader.list(ClusterMachine, ofCluster)).map(({ metadata }) => metadata.id),
+  );
+  others.delete(id);
+  const unclaimed = nodes.filter(({ name, machineUuid }) =>
+    !names.has(name) && !others.has(machineUuid)
+  )
+    .map(({ name }) => name);
+  return unclaimed.length === 0 ? undefined : refuse(`it may run Node ${listedNames(unclaimed)}`);
 }
 
 /** No identity is recorded for a deleted ClusterMachine, whose machine may boot only afterwards. */

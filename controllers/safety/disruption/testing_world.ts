@@ -65,7 +65,14 @@ export function createWorld(members = "a b c", planes = "abc") {
     put(TalosSessionStatus, id, { connected: true });
     put(TalosMachineStatus, id, liveStatus(true));
   }
-  const now = { nowMs: 1e9, hasApi: true, isCordoned: true, replicas: ["w", "x"], expired: "" };
+  const now = {
+    nowMs: 1e9,
+    hasApi: true,
+    isCordoned: true,
+    nodes: ids.map((name): { name: string; systemUUID?: string } => ({ name })),
+    replicas: ["w", "x"],
+    expired: "",
+  };
   const answer = <T>(value: T): Promise<T> =>
     now.hasApi ? Promise.resolve(value) : Promise.reject(new CodedError("unavailable", "No API"));
   const ports: FinalCheckPorts = {
@@ -77,8 +84,12 @@ export function createWorld(members = "a b c", planes = "abc") {
       list: () => answer([{ on: now.replicas }]),
       listNodes: () =>
         answer(
-          ids.map((name) =>
-            readNode({ metadata: { name }, spec: { unschedulable: now.isCordoned } })
+          now.nodes.map(({ name, ...nodeInfo }) =>
+            readNode({
+              metadata: { name },
+              spec: { unschedulable: now.isCordoned },
+              status: { nodeInfo },
+            })
           ),
         ),
       readNodeEvidence: (_target, { node }) =>
