@@ -835,7 +835,7 @@ export interface Schemas {
   "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
   "batuta.RedirectMachineReply": { trialMs: number; problem: string };
-  "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean };
+  "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean; onlyIfDead: boolean };
   "batuta.RemoveGitSourceReply": Record<string, never>;
   "batuta.RemoveGitSourceRequest": { name: string };
   "batuta.RepairCase": { machine: string; step: string; since?: string; boot: string; waiting: string };
