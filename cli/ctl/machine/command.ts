@@ -161,7 +161,7 @@ function membershipCommands(): CommandUnknownOpts[] {
       )
       .option(
         "--release",
-        "force-remove the machine if it is disconnected when it is to leave, while this command runs (default: ask)",
+        "force-remove the machine if it is disconnected and its Node is down, while this command runs (default: ask)",
       )
       .option("--no-release", "wait until a disconnected machine is back, and wipe it then")
       .addOption(new Option("--cancel", "cancel a pending replacement").conflicts("with"))

@@ -2,7 +2,7 @@
 
 /** `batuta ctl machine lock`, `unlock`, `replace` and `wipe`. @module */
 
-import { CodedError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { Selection, State } from "../../../lib/cosi/state/state.ts";
@@ -99,13 +99,24 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     if (releases && !isAway) console.log(`it is connected; ${RELEASES_LATER}`);
     if (releases) console.log(howToReleaseLater(word));
     const isDue = createReleaseRule(isAway);
+    let last: "refused" | "released" | undefined;
     const release = async (present: Node): Promise<void> => {
+      if (last === "released") return;
       const isConnected =
         (await findResource(acrossRestarts(state, untilMs), Machine, machine))?.spec.connected ===
           true;
       if (!isDue(present.metadata, isConnected, Date.now())) return;
-      await operations.release({ machine });
-      console.log(`machine ${word} is released`);
+      try {
+        await operations.release({ machine, onlyIfDead: true });
+        console.log(`machine ${word} is released`);
+        last = "released";
+      } catch (error) {
+        if (codeOf(error) !== "unavailable") throw error;
+        if (last === undefined) {
+          console.log("  its release waits until Kubernetes confirms that its Node is down");
+        }
+        last = "refused";
+      }
     };
     if (options.wait && node !== undefined) {
       await untilLeft(state, node, word, untilMs, releases ? release : undefined);

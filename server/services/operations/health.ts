@@ -3,14 +3,15 @@
 /** Runs the health gate for machine operations. @module */
 
 import { TOLERABLE_CHECKS } from "../../../controllers/safety/health/checks.ts";
-import type { HealthGate, HealthReader } from "../../../controllers/safety/health/gate.ts";
-import { refOf } from "../../../lib/cosi/resource.ts";
+import type { HealthGate } from "../../../controllers/safety/health/gate.ts";
+import type { Reader } from "../../../lib/cosi/reader.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { type Operation, refusal } from "./operation.ts";
 
 /** Lets the health gate read the server's state. */
-export function healthReaderOf({ state }: Operation): HealthReader {
+export function healthReaderOf({ state }: Operation): Reader<ResourceType> {
   return {
     find: (type, key) => peekResource(state, type, key),
     get: async (type, key) => decoded(type, await state.get(refOf(type, key))),

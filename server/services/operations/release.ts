@@ -8,6 +8,13 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
+import {
+  type CONDITION_INPUTS,
+  decideCondition,
+  readConditionEvidence,
+} from "../../../controllers/safety/health/condition.ts";
+import type { HealthPorts } from "../../../controllers/safety/health/gate.ts";
+import type { ReaderOf } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   draftOf,
@@ -68,6 +75,24 @@ export async function release(operation: Operation, loseEtcd: boolean): Promise<
     );
   }
   return left;
+}
+
+/** Throws `unavailable` for a member that may only have lost its tunnel, and still run its pods. */
+export async function requireDead(
+  id: string,
+  ports: HealthPorts,
+  reader: ReaderOf<typeof CONDITION_INPUTS>,
+  signal: AbortSignal,
+): Promise<void> {
+  const member = await reader.find(ClusterMachine, id);
+  if (member === undefined) return;
+  const evidence = await readConditionEvidence(ports, member, reader, signal);
+  const isBroken = decideCondition(evidence, {}, ports.clock.nowMs()).kind === "broken";
+  if (isBroken && !(await reader.find(Machine, id))?.spec.connected) return;
+  throw new CodedError(
+    "unavailable",
+    `Cannot release machine "${id}" yet: Kubernetes does not confirm that its Node is down`,
+  );
 }
 
 /** What the release of a disconnected member would leave behind; empty if it is not to be offered. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
@@ -9,7 +9,9 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { leftBehind } from "./release.ts";
+import { createWorld } from "../../../controllers/safety/disruption/testing_world.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { leftBehind, requireDead } from "./release.ts";
 
 Deno.test("leftBehind() reports that a provider wipes or destroys the disks", async () => {
   await using harness = startHarness();
@@ -23,4 +25,19 @@ Deno.test("leftBehind() reports that a provider wipes or destroys the disks", as
     told.push(/its provider (\w+)/.exec(lines.join())?.[1]);
   }
   deepStrictEqual(told, [undefined, "wipes", "destroys"]);
+});
+
+Deno.test("requireDead() needs the word of Kubernetes, and not only a lost tunnel", async () => {
+  const world = createWorld();
+  const check = () => requireDead("w", world.ports, world.reader, new AbortController().signal);
+  const isRefused = () => rejects(check(), { code: "unavailable" });
+  world.put(TalosSessionStatus, "w", { connected: false });
+  world.expired = "w";
+  await isRefused();
+  world.put(Machine, "w", { connected: false });
+  await check();
+  world.hasApi = false;
+  await isRefused();
+  world.hasApi = true;
+  for (world.expired of ["", "abcwx"]) await isRefused();
 });

@@ -28,11 +28,11 @@ import type { ManagementHandlers } from "../../api/management.ts";
 import { findNodes } from "../../proxy/talos/nodes.ts";
 import { type Operation, type OperationParts, refusal } from "./operation.ts";
 import { wipeDisks } from "./disks.ts";
-import { checkHealth } from "./health.ts";
+import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, startTask } from "./lifecycle.ts";
 import { keep, replace, setLocked, wipeMember } from "./membership.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
-import { previewRelease, release } from "./release.ts";
+import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 import { createDestructiveCalls } from "./destructive_calls.ts";
 
@@ -150,7 +150,11 @@ export function createOperationService(parts: OperationParts): Service {
           : withClusterMutex(operation, () => wipeMember(operation, dataDisks));
       },
     ),
-    release: write("release", (operation, { loseEtcd }) => release(operation, loseEtcd)),
+    release: serve("release", async (operation, { loseEtcd, onlyIfDead }) => {
+      const { id, call } = operation;
+      if (onlyIfDead) await requireDead(id, parts, healthReaderOf(operation), call.signal);
+      return await withClusterMutex(operation, () => release(operation, loseEtcd));
+    }),
   });
 }
 
