@@ -10,6 +10,7 @@
 import { sh } from "../../lib/base/shell.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { ConfigVerification } from "../config/config_verification.ts";
 import { HealthGateFailure } from "../config/health_gate_failure.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
@@ -33,12 +34,28 @@ export function isMove(before: Metadata | undefined, after: Metadata | undefined
     before.labels[LABEL_MACHINE_SET] !== after.labels[LABEL_MACHINE_SET];
 }
 
-/** Its set would give the slot to the next machine. A failed one may move, which can be its fix. */
-function isChanging(id: string, set: string, context: RuleContext): boolean {
-  return context.find(MachineSetSlots, set)?.spec.slots.some(({ machine }) => machine === id) ===
-      true &&
-    context.find(HealthGateFailure, id) === undefined &&
-    !context.find(MachineUpgrade, id)?.spec.failure;
+/**
+ * A move frees the machine's rollout slot. A failed machine may move, which can be its fix, unless
+ * another machine would get the slot or become the canary.
+ */
+function findRolloutBlocker(
+  id: string,
+  cluster: string,
+  set: string,
+  context: RuleContext,
+): string | undefined {
+  const { slots = [], reason = "" } = context.find(MachineSetSlots, set)?.spec ?? {};
+  if (!slots.some(({ machine }) => machine === id)) return undefined;
+  if (!context.find(HealthGateFailure, id) && !context.find(MachineUpgrade, id)?.spec.failure) {
+    return "a rollout is changing it; try again when it has passed the health gate";
+  }
+  const isAwaited = reason !== "" ||
+    context.list(ConfigVerification, { [LABEL_CLUSTER]: cluster }).some(({ spec }) =>
+      spec.canary === id
+    );
+  return isAwaited
+    ? "its last change has failed, and another machine would get that change; fix or revert it first"
+    : undefined;
 }
 
 function findBlocker(
@@ -59,8 +76,7 @@ function findBlocker(
   if (context.find(MachineStatus, id)?.metadata.labels[LABEL_MACHINE_REQUEST_SET] === set) {
     return `a provider has made it for machine set "${set}", and destroys it with that set`;
   }
-  if (!isChanging(id, set, context)) return undefined;
-  return "a rollout is changing it; try again when it has passed the health gate";
+  return findRolloutBlocker(id, cluster, set, context);
 }
 
 /** Checks that the machine may leave its set. The new set is checked as for a new machine. */

@@ -7,6 +7,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
@@ -103,6 +104,30 @@ Deno.test("a worker that has failed its health gate may move, although it holds 
   await putResource(site.state, HealthGateFailure, { id: MACHINE, spec: {} });
   strictEqual(await site.apply(node("a-new")), "");
 });
+
+const WAITS: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
+  "its slot": ({ state }) =>
+    putResource(state, MachineSetSlots, {
+      id: "a-old",
+      spec: { slots: [{ machine: MACHINE }], reason: "waiting for a rollout slot" },
+    }),
+  "its result as the canary": ({ state }) =>
+    putResource(state, ConfigVerification, {
+      id: "next",
+      spec: { canary: MACHINE },
+      labels: WORKER,
+    }),
+};
+
+for (const [text, arrange] of Object.entries(WAITS)) {
+  Deno.test(`a failed worker does not move while another machine waits for ${text}`, async () => {
+    await using site = await start();
+    await holdSlot(site);
+    await putResource(site.state, HealthGateFailure, { id: MACHINE, spec: {} });
+    await arrange(site);
+    match(await site.apply(node("a-new")), /another machine would get that change/);
+  });
+}
 
 Deno.test("a move shares its commit with the new size of the set that the worker leaves", async () => {
   await using site = await start();
