@@ -14,7 +14,14 @@ import { usageError } from "../../usage.ts";
 import { CILIUM_EXAMPLE } from "../everyday.ts";
 import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { creationOf } from "../plan/review.ts";
-import { otherPatches, type Scope, setElsewhere, writePatch } from "./scope.ts";
+import {
+  hasSetting,
+  otherPatches,
+  type Scope,
+  setElsewhere,
+  type Setting,
+  writePatch,
+} from "./scope.ts";
 
 /** The value of `--cni`. */
 export interface CniChoice {
@@ -27,6 +34,8 @@ export const CNI_NAME = "cni";
 
 /** The patch that turns Flannel off. */
 export const WITHOUT_FLANNEL = "cluster:\n  network:\n    cni:\n      name: none\n";
+
+const CNI: Setting[] = [["v1alpha1", "cluster", "network", "cni"], ["KubeFlannelCNIConfig"]];
 
 /** Reads the option `--cni`, and its file. */
 export function readCni(value: string): CniChoice {
@@ -54,8 +63,7 @@ export function cniChanges(
   const id = cniGroupIdOf(scope.labels[LABEL_CLUSTER] ?? "");
   const stored = groups.find((group) => group.id === id);
   if (hasFlannel) {
-    const other = otherPatches(scope, CNI_NAME)
-      .find(({ text }) => /\bcni"?:|KubeFlannelCNIConfig/.test(text));
+    const other = otherPatches(scope, CNI_NAME).find((patch) => hasSetting(patch, CNI));
     if (other !== undefined) throw setElsewhere("return to Flannel", other);
     return [...writePatch(scope, CNI_NAME, undefined), ...stored ? [deleteChange(stored)] : []];
   }

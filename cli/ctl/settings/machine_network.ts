@@ -11,6 +11,7 @@ import { readList } from "../usage.ts";
 import { chooseInterface, isNone, readAddress } from "./addresses.ts";
 import {
   findOwnPatch,
+  hasSetting,
   type Member,
   nameOf,
   otherPatches,
@@ -18,6 +19,7 @@ import {
   patchText,
   type Scope,
   setElsewhere,
+  type Setting,
   writePatch,
 } from "./scope.ts";
 
@@ -31,12 +33,21 @@ export interface NetworkOptions {
 }
 
 const HOST_NAME = /^(?=.{1,253}$)(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?(?:\.(?!$)|$))+$/;
-const SETS_HOST_NAME = /(?:^|[\s{,"])hostname"?:/;
+const HOSTNAME_SETTINGS: Setting[] = [["v1alpha1", "machine", "network", "hostname"], [
+  "HostnameConfig",
+  "hostname",
+]];
+const NAMESERVER_SETTINGS: Setting[] = [["v1alpha1", "machine", "network", "nameservers"], [
+  "ResolverConfig",
+  "nameservers",
+]];
 
 function hostnameChanges(scope: Scope, given: string): Change[] {
   const hostname = given.trim().toLowerCase();
   if (isNone([hostname])) {
-    const other = otherPatches(scope, "hostname").find(({ text }) => SETS_HOST_NAME.test(text));
+    const other = otherPatches(scope, "hostname").find((patch) =>
+      hasSetting(patch, HOSTNAME_SETTINGS)
+    );
     if (other && !findOwnPatch(scope, "hostname")) throw setElsewhere("unset the host name", other);
     return writePatch(scope, "hostname", undefined);
   }
@@ -49,7 +60,7 @@ function hostnameChanges(scope: Scope, given: string): Change[] {
 /** A name from DHCP would go with the lease, and the machine would come back as another Node. */
 function keptHostname(scope: Scope, { spec }: Member): string | undefined {
   const name = spec.network?.hostname ?? "";
-  const isPinned = otherPatches(scope, "").some(({ text }) => SETS_HOST_NAME.test(text));
+  const isPinned = otherPatches(scope, "").some((patch) => hasSetting(patch, HOSTNAME_SETTINGS));
   return isPinned || name.startsWith("talos-") || !HOST_NAME.test(name) ? undefined : name;
 }
 
@@ -139,5 +150,5 @@ export function networkChanges(scope: Scope, member: Member, options: NetworkOpt
 /** Whether the machine would be left with the public name servers that Talos falls back to. */
 export function losesNameservers(scope: Scope, { staticIp, nameserver }: NetworkOptions): boolean {
   return staticIp !== undefined && !isNone(staticIp) && nameserver === undefined &&
-    !otherPatches(scope, "").some(({ text }) => text.includes("nameservers"));
+    !otherPatches(scope, "").some((patch) => hasSetting(patch, NAMESERVER_SETTINGS));
 }

@@ -11,6 +11,7 @@ import { readLabelEdits } from "../labels.ts";
 import { readList } from "../usage.ts";
 import {
   findOwnPatch,
+  hasSetting,
   otherPatches,
   patchText,
   type Scope,
@@ -63,17 +64,24 @@ function editField(scope: Scope, noun: string, field: string, edits: Edits): Cha
   const entries = new Map(Object.entries<YamlValue>(Object(before)));
   for (const [key, value] of edits) {
     if (value !== undefined) entries.set(key, value);
-    else if (!entries.delete(key)) throw cannotRemove(scope, name, noun, key);
+    else if (!entries.delete(key)) throw cannotRemove(scope, name, noun, field, key);
   }
   const isEmpty = entries.size + others.length + Object.keys({ ...rest, ...settings }).length === 0;
   const document = { machine: { ...settings, [field]: sortedMap(entries) }, ...rest };
   return writePatch(scope, name, isEmpty ? undefined : patchText(document, ...others));
 }
 
-function cannotRemove(scope: Scope, name: string, noun: string, key: string): CodedError {
+function cannotRemove(
+  scope: Scope,
+  name: string,
+  noun: string,
+  field: string,
+  key: string,
+): CodedError {
   const action = `remove node ${noun} "${key}"`;
-  const hasKey = new RegExp(`[\\s{,"']${RegExp.escape(key)}["']?:`);
-  const other = otherPatches(scope, name).find(({ text }) => hasKey.test(text));
+  const other = otherPatches(scope, name).find((patch) =>
+    hasSetting(patch, [["v1alpha1", "machine", field, key], ["KubeNodeConfig", `${noun}s`, key]])
+  );
   return other === undefined
     ? new CodedError("notFound", `Cannot ${action}: no config patch sets it; try kubectl`)
     : setElsewhere(action, other);

@@ -7,6 +7,7 @@ import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { draftOf, findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
+import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import {
   joinDocuments,
   PATCH_LAYOUT,
@@ -142,6 +143,21 @@ export function otherPatches(scope: Scope, name: string): Patch[] {
   return scope.patches.filter(({ metadata: { id, labels } }) =>
     !idsOf(scope, name).includes(id) && !(LABEL_DISABLED in labels) &&
     scope.members.some((member) => selects(labels, member))
+  );
+}
+
+/** The kind of a document, or `v1alpha1`, and the keys that lead to a field. Without keys, the document. */
+export type Setting = readonly [kind: string, ...keys: string[]];
+
+/** Whether a patch sets or deletes one of these settings. */
+export function hasSetting({ text }: Patch, settings: readonly Setting[]): boolean {
+  const child = (value: unknown, key: string): unknown =>
+    Object.hasOwn(Object(value), key) ? Object(value)[key] : undefined;
+  return parseValues(text).some((document) =>
+    settings.some(([kind, ...keys]) =>
+      (child(document, "kind") ?? "v1alpha1") === kind &&
+      (keys.reduce(child, document) ?? "") !== ""
+    )
   );
 }
 

@@ -18,7 +18,7 @@ import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts"
 import type { Pairs } from "../../../resources/templates/model.ts";
 import { cniChanges } from "./cni.ts";
 import { editExtensions, type List, offeredNames } from "./extensions.ts";
-import { networkChanges, type NetworkOptions } from "./machine_network.ts";
+import { losesNameservers, networkChanges, type NetworkOptions } from "./machine_network.ts";
 import { nodeMetadataChanges } from "./node_metadata.ts";
 import { type Member, type Patch, type Scope, withinSet } from "./scope.ts";
 import { vipChanges } from "./vip.ts";
@@ -153,6 +153,56 @@ Deno.test("a VIP is neither a machine's address nor removed while it is the endp
 Deno.test("the return to Flannel is refused while another patch turns it off", () => {
   const other = patchOf("mine", OF_CLUSTER, "cluster: {network: {cni: {name: none}}}");
   throws(() => cniChanges(clusterScope(other), [], { hasFlannel: true }), /patch "mine" has/);
+});
+
+Deno.test("a key in a comment, a file or another setting does not count as the setting", () => {
+  const scope = machineScope(patchOf(
+    "other",
+    OF_CLUSTER,
+    `# hostname: old
+machine:
+  nodeLabels: {hostname: a}
+  files: [{content: "{cni: x, rack: r1, nameservers: []}"}]`,
+  ));
+  const staticIp = ["192.0.2.21"];
+  const changes = network({ staticIp }, scope, memberOf("m", "c-workers", "db-1"));
+  deepStrictEqual(changes["900-hostname-c-m"], { machine: { network: { hostname: "db-1" } } });
+  strictEqual(losesNameservers(scope, { staticIp }), true);
+  deepStrictEqual(cniChanges(scope, [], { hasFlannel: true }), []);
+  throws(() => nodeMetadataChanges(scope, { nodeLabel: ["rack-"] }), /no config patch sets it/);
+});
+
+Deno.test("a setting is found in either form, however its keys are written", () => {
+  const having = (text: string) => machineScope(patchOf("mine", OF_CLUSTER, `{}\n---\n${text}`));
+  for (
+    const text of ["machine: {network: {'hostname' : a}}", "{kind: HostnameConfig, hostname: a}"]
+  ) {
+    throws(() => network({ hostname: "none" }, having(text)), /patch "mine" has/);
+  }
+  for (
+    const text of [
+      "cluster: {network: {'cni': {name: none}}}",
+      "{kind: KubeFlannelCNIConfig, $patch: delete}",
+    ]
+  ) {
+    throws(() => cniChanges(having(text), [], { hasFlannel: true }), /patch "mine" has/);
+  }
+  for (
+    const text of [
+      "machine: {network: {nameservers: [a]}}",
+      "{kind: ResolverConfig, nameservers: [{address: a}]}",
+    ]
+  ) {
+    strictEqual(losesNameservers(having(text), { staticIp: ["192.0.2.21"] }), false);
+  }
+  for (
+    const text of [
+      "machine: {nodeLabels: {a.b/c: d}}",
+      "{kind: KubeNodeConfig, labels: {a.b/c: d}}",
+    ]
+  ) {
+    throws(() => nodeMetadataChanges(having(text), { nodeLabel: ["a.b/c-"] }), /patch "mine" has/);
+  }
 });
 
 function listOf(id: string, labels: Pairs, ...extensions: string[]): List {
