@@ -312,10 +312,22 @@ class Exporter {
   }
 }
 
-function hasSettings({ labels, annotations, patches, install, ...rest }: MachineDocument): boolean {
-  return [labels, annotations, patches].some((part) => Object.keys(part ?? {}).length > 0) ||
-    [rest.locked, rest.kernelArgs, rest.systemExtensions, install?.disk, install?.diskSelector]
-      .some((value) => value !== undefined);
+/** Names each setting of a machine. */
+function listSettings(
+  { labels, annotations, patches = [], install, ...rest }: MachineDocument,
+): string[] {
+  const named = {
+    "labels": Object.keys(labels ?? {})[0],
+    "annotations": Object.keys(annotations ?? {})[0],
+    "lock": rest.locked,
+    "kernel arguments": rest.kernelArgs,
+    "extensions": rest.systemExtensions,
+    "install disk": install?.disk ?? install?.diskSelector,
+  };
+  return [
+    ...Object.entries(named).flatMap(([name, value]) => value === undefined ? [] : name),
+    ...patches.map(({ idOverride }) => `patch "${idOverride}"`),
+  ];
 }
 
 function reasonOf({ type, labels }: Metadata): string {
@@ -353,18 +365,27 @@ export function exportTemplate(
   );
   const sets = exporter.take(MachineSet, { [LABEL_CLUSTER]: cluster }).map((set) => {
     const hasClass = (set.spec.machineAllocation ?? set.spec.machineClass) !== undefined;
-    const listed = hasClass ? [] : nodes.get(set.metadata.id) ?? [];
-    return { listed, document: exporter.setDocument(set, listed.map(({ id }) => id)) };
+    const members = nodes.get(set.metadata.id) ?? [];
+    const [listed, picked] = hasClass ? [[], members] : [members, []];
+    return { listed, picked, document: exporter.setDocument(set, listed.map(({ id }) => id)) };
   }).sort((a, b) => Number(a.document.kind === "Workers") - Number(b.document.kind === "Workers"));
   const documents = [
     exporter.clusterDocument(resource),
     ...sets.map(({ document }) => document),
     ...sets.flatMap(({ listed }) => listed).map((node) => exporter.machineDocument(node, options))
-      .filter(hasSettings),
+      .filter((document) => listSettings(document).length > 0),
   ];
+  const disabled = [...exporter.disabled];
+  const ofClasses = sets.flatMap(({ picked }) => picked).flatMap((node) => {
+    const settings = listSettings(exporter.machineDocument(node, options));
+    return settings.length === 0 ? [] : {
+      name: `the ${settings.join(" and ")} of machine "${node.id}"`,
+      reason: "its machine set has a class, and so lists no machines",
+    };
+  });
   const skipped = [...exporter.left.values()].map((metadata) => ({
     name: `${typeOf(metadata).display.displayType} "${metadata.id}"`,
     reason: reasonOf(metadata),
   }));
-  return { documents, skipped, disabled: exporter.disabled };
+  return { documents, skipped: [...ofClasses, ...skipped], disabled };
 }

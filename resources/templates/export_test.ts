@@ -116,6 +116,38 @@ Deno.test("an export has hand-made manifests and extensions, and its sync takes 
   deepStrictEqual(await exported(state), text);
 });
 
+Deno.test("an export names the settings of a machine from a class, which it omits", async () => {
+  const state = createCluster();
+  const labels = {
+    ...OF_CLUSTER,
+    [label.LABEL_MACHINE_SET]: "c-pool",
+    [label.LABEL_FROM_CLASS]: "",
+  };
+  for (const at of [2, 3]) {
+    const annotations: Record<string, string> = at === 2
+      ? { [label.ANNOTATION_MACHINE_LOCKED]: "" }
+      : {};
+    state.put(
+      draftOf(MachineSetNode, newMetadata(MachineSetNode, machine(at)), {
+        spec: {},
+        labels,
+        annotations,
+      }),
+    );
+  }
+  state.put(draftOf(ConfigPatch, newMetadata(ConfigPatch, "900-hostname"), {
+    spec: { data: "machine: {network: {hostname: a}}" },
+    labels: { ...OF_CLUSTER, [label.LABEL_CLUSTER_MACHINE]: machine(2) },
+  }));
+  const { skipped } = exportTemplate("c", await readExisting(state, { cluster: "c" }));
+  deepStrictEqual(
+    skipped.filter(({ reason }) => reason.includes("class")).map(({ name }) => name),
+    [
+      `the lock and patch "900-hostname" of machine "${machine(2)}"`,
+    ],
+  );
+});
+
 /** A cluster whose machine got a patch while it was free, after a sync of its export. */
 async function syncWithMachinePatch() {
   const state = createCluster();
