@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { throws } from "node:assert/strict";
+import { doesNotThrow, throws } from "node:assert/strict";
 import { refOf } from "../../lib/cosi/resource.ts";
 import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
@@ -9,6 +9,7 @@ import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_poli
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { ANONYMOUS, type Principal } from "./principal.ts";
 import { ResourceAuthorizer } from "./resource_permissions.ts";
 
@@ -31,4 +32,11 @@ Deno.test("the Operator of one cluster moves no resource into or out of it", asy
   move("lab", "lab");
   throws(() => move("prod", "lab"), { code: "permissionDenied" });
   throws(() => move("lab", "prod"), { code: "permissionDenied" });
+});
+
+Deno.test("a user without a role reads the risk policy, which tells ctl to ask before a reboot", () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  const ann: Principal = { ...ANONYMOUS, kind: "user", identity: "ann@example.org", role: "None" };
+  const request = { verb: "get", target: refOf(RiskPolicy, RISK_POLICY_ID) } as const;
+  doesNotThrow(() => new ResourceAuthorizer([RiskPolicy]).check(state, ann, request));
 });
