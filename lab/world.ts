@@ -24,6 +24,13 @@ import { createSignal, type Signal } from "./signal.ts";
 import { EtcdContent } from "./etcd/content.ts";
 import { hasPodNetwork } from "./kubernetes/cni.ts";
 
+/** An entry of a discovery service. */
+export interface DiscoveredMember {
+  readonly spec: EncodedSpec;
+  /** Only a control plane has them. */
+  readonly apiServers: readonly { readonly host: string; readonly port: number }[];
+}
+
 /** The Kubernetes CAs of an API server, PEM. */
 export interface ApiServerTrust {
   /** Its address and port. */
@@ -76,7 +83,7 @@ export interface ClusterWorld {
   /** By the address of the machine. */
   readonly apis: Map<string, PeerApi>;
   /** The entries of the public discovery service by hostname, encoded once for all members. */
-  readonly members: Map<string, EncodedSpec>;
+  readonly members: Map<string, DiscoveredMember>;
   /** Code that changes an entry of `members` must call these with its name. */
   readonly memberListeners: Set<(name: string) => void>;
   /** Fires at every change of etcd. */

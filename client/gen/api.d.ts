@@ -125,6 +125,7 @@ export interface Resources {
   "kernelargsstatuses": Schemas["KernelArgsStatuses.omni.sidero.dev"];
   "kmsrefusals": Schemas["KMSRefusals.batuta.altlinux.org"];
   "kmsstatuses": Schemas["KMSStatuses.batuta.altlinux.org"];
+  "kubeprismconfigs.kubernetes.talos.dev": Schemas["KubePrismConfigs.kubernetes.talos.dev"];
   "kuberneteshealthchecks": Schemas["KubernetesHealthChecks.omni.sidero.dev"];
   "kuberneteshealthcheckstatuses": Schemas["KubernetesHealthCheckStatuses.omni.sidero.dev"];
   "kubernetesmanifestgroups": Schemas["KubernetesManifestGroups.omni.sidero.dev"];
@@ -494,6 +495,7 @@ export interface Schemas {
   "KMSStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KMSStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "KernelArgs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KernelArgsSpec"]; protoSpec?: string; yamlSpec?: string };
   "KernelArgsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KernelArgsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubePrismConfigs.kubernetes.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.k8s.KubePrismConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "KubernetesHealthCheckStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesHealthCheckStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "KubernetesHealthChecks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesHealthCheckSpec"]; protoSpec?: string; yamlSpec?: string };
   "KubernetesManifestGroupStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesManifestGroupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -1247,6 +1249,8 @@ export interface Schemas {
   "talos.resource.definitions.hardware.PCIDeviceSpec": { class: string; subclass: string; vendor: string; product: string; classId: string; subclassId: string; vendorId: string; productId: string; driver: string };
   "talos.resource.definitions.hardware.ProcessorSpec": { socket: string; manufacturer: string; productName: string; maxSpeed: number; bootSpeed: number; status: number; serialNumber: string; assetTag: string; partNumber: string; coreCount: number; coreEnabled: number; threadCount: number };
   "talos.resource.definitions.hardware.SystemInformationSpec": { manufacturer: string; productName: string; version: string; serialNumber: string; uuid: string; wakeUpType: string; skuNumber: string; biosVersion: string };
+  "talos.resource.definitions.k8s.KubePrismConfigSpec": { host: string; port: string; endpoints: Schemas["talos.resource.definitions.k8s.KubePrismEndpoint"][] };
+  "talos.resource.definitions.k8s.KubePrismEndpoint": { host: string; port: number };
   "talos.resource.definitions.k8s.NodeStatusSpec": { nodename: string; nodeReady: boolean; unschedulable: boolean; labels: Record<string, string>; annotations: Record<string, string>; podCidRs: Schemas["common.NetIPPrefix"][] };
   "talos.resource.definitions.k8s.NodenameSpec": { nodename: string; hostnameVersion: string; skipNodeRegistration: boolean };
   "talos.resource.definitions.network.AddressStatusSpec": { address?: Schemas["common.NetIPPrefix"]; local?: Schemas["common.NetIP"]; broadcast?: Schemas["common.NetIP"]; anycast?: Schemas["common.NetIP"]; multicast?: Schemas["common.NetIP"]; linkIndex: number; linkName: string; family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; flags: number; priority: number };

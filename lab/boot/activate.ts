@@ -6,6 +6,7 @@ import type { Boot } from "./boot.ts";
 import { stableHostname } from "../hardware.ts";
 import type { MachineConfig } from "../machine_config.ts";
 import { publishNodeSpecs } from "../kubernetes/node_specs.ts";
+import { publishKubePrism } from "../network/kube_prism.ts";
 import { publishConfig, publishHostname } from "../network/network.ts";
 
 /** Activates a configuration and publishes the resources that derive from it. */
@@ -14,5 +15,6 @@ export function applyTo(boot: Boot, config: MachineConfig): void {
   publishNodeSpecs(boot);
   publishHostname(boot, config.facts.hostname ?? stableHostname(boot.core.hardware.uuid));
   publishConfig(boot);
+  publishKubePrism(boot);
   boot.core.changed.fire();
 }

@@ -25,6 +25,7 @@ import type { MachineConfig } from "../machine_config.ts";
 import type { MachineCore } from "../machine_core.ts";
 import { ResourceStore } from "../resources/resource_store.ts";
 import { bootsWithImageArgs } from "../versions.ts";
+import type { DiscoveredMember } from "../world.ts";
 
 /** The machine stages, named as in Talos resources. */
 export type MachineStage =
@@ -119,6 +120,8 @@ export interface Boot {
   readonly meta: Map<number, string>;
   /** The encrypted volumes that are open, by label. */
   readonly unlocked: Map<string, UnlockedVolume>;
+  /** The control planes among the discovered members, by node name. */
+  readonly discoveredApiServers: Map<string, DiscoveredMember["apiServers"]>;
   /** Talos regards itself as installed once it has seen a META partition, even after a wipe. */
   hasSeenMeta?: boolean;
   stage: MachineStage;
@@ -166,6 +169,7 @@ export function createBoot(core: MachineCore, signal: AbortSignal): Boot {
     images: new Set(),
     meta: new Map(core.disk.meta),
     unlocked: new Map(),
+    discoveredApiServers: new Map(),
     stage: "booting",
     config: undefined,
     hostname: "",

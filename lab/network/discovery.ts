@@ -9,22 +9,24 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { formatIp } from "../../lib/lang/ip.ts";
 import { type Affiliate, AffiliateSchema } from "../../proto/gen/talos/discovery_client_pb.ts";
 import { MemberSpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
 import { MachineType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { discoveryEndpointsOf } from "../../talos/config/documents.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
-import { type EncodedSpec, encodeSpec } from "../resources/resource_store.ts";
-import type { ClusterWorld } from "../world.ts";
+import { encodeSpec } from "../resources/resource_store.ts";
+import type { ClusterWorld, DiscoveredMember } from "../world.ts";
 import { ipBytes } from "./addresses.ts";
 import { useDiscoveryService } from "./discovery_client.ts";
+import { publishKubePrism } from "./kube_prism.ts";
 import { hasDiscovery, nodeIdOf } from "./network.ts";
 import { hostOf, reachabilityOf } from "./reach.ts";
 
 const MEMBERS = { namespace: "cluster", type: "Members.cluster.talos.dev" };
 
-/** Member specs by node name. */
-type Members = ReadonlyMap<string, EncodedSpec>;
+/** Members by node name. */
+type Members = ReadonlyMap<string, DiscoveredMember>;
 
 /** Follows the configured services until power-off. */
 export async function runDiscovery(boot: Boot, cluster: ClusterWorld): Promise<void> {
@@ -64,8 +66,8 @@ function endpointsOf({ config }: Boot): string[] {
 async function discover(boot: Boot, cluster: ClusterWorld, signal: AbortSignal): Promise<void> {
   if (!hasDiscovery(boot)) return publishMembers(boot, []);
   const own = affiliateOf(boot);
-  const ownSpec = memberOf(own);
-  const sources = new Map<string, Members>([["local", new Map([[own.nodename, ownSpec]])]]);
+  const ownMember = memberOf(own);
+  const sources = new Map<string, Members>([["local", new Map([[own.nodename, ownMember]])]]);
   const publish = (source: string, members: Members): void =>
     publishMembers(boot, [...sources.set(source, members).values()]);
   publishMembers(boot, [...sources.values()]);
@@ -84,7 +86,7 @@ async function discover(boot: Boot, cluster: ClusterWorld, signal: AbortSignal):
   if (reach.assumed !== undefined || urls.length === 0) {
     publish("shared", cluster.members);
     const onChange = (name: string): void => publishMember(boot, name, [...sources.values()]);
-    tasks.push(shareEntry(cluster, own.nodename, ownSpec, onChange, signal));
+    tasks.push(shareEntry(cluster, own.nodename, ownMember, onChange, signal));
   }
   await Promise.all(tasks);
 }
@@ -92,11 +94,11 @@ async function discover(boot: Boot, cluster: ClusterWorld, signal: AbortSignal):
 async function shareEntry(
   { members, memberListeners }: ClusterWorld,
   name: string,
-  spec: EncodedSpec,
+  member: DiscoveredMember,
   onChange: (name: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  members.set(name, spec);
+  members.set(name, member);
   for (const listener of memberListeners.add(onChange)) listener(name);
   await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
   memberListeners.delete(onChange);
@@ -118,8 +120,8 @@ function affiliateOf(boot: Boot): Affiliate {
 
 function memberOf(
   { nodeId, addresses, hostname, machineType, operatingSystem, controlPlane }: Affiliate,
-): EncodedSpec {
-  return encodeSpec(
+): DiscoveredMember {
+  const spec = encodeSpec(
     MemberSpecSchema,
     create(MemberSpecSchema, {
       nodeId,
@@ -132,18 +134,35 @@ function memberOf(
       ...controlPlane && { controlPlane: { apiServerPort: BigInt(controlPlane.apiServerPort) } },
     }),
   );
+  const apiServers = controlPlane
+    ? addresses.map((ip) => ({ host: formatIp(ip), port: controlPlane.apiServerPort }))
+    : [];
+  return { spec, apiServers };
 }
 
-function publishMember({ resources }: Boot, name: string, sources: readonly Members[]): void {
-  const spec = sources.findLast((source) => source.has(name))?.get(name);
-  if (spec === undefined) resources.remove(MEMBERS.type, name);
-  else resources.putEncoded(MEMBERS.type, name, spec);
+/** Writes or removes a Member. Returns whether it is or was a control plane. */
+function setMember(
+  { resources, discoveredApiServers }: Boot,
+  name: string,
+  member: DiscoveredMember | undefined,
+): boolean {
+  if (member === undefined) resources.remove(MEMBERS.type, name);
+  else resources.putEncoded(MEMBERS.type, name, member.spec);
+  if (!member?.apiServers.length) return discoveredApiServers.delete(name);
+  discoveredApiServers.set(name, member.apiServers);
+  return true;
 }
 
-function publishMembers({ resources }: Boot, sources: readonly Members[]): void {
+function publishMember(boot: Boot, name: string, sources: readonly Members[]): void {
+  const member = sources.findLast((source) => source.has(name))?.get(name);
+  if (setMember(boot, name, member)) publishKubePrism(boot);
+}
+
+function publishMembers(boot: Boot, sources: readonly Members[]): void {
   const members = new Map(sources.flatMap((source) => [...source]));
-  for (const [name, spec] of members) resources.putEncoded(MEMBERS.type, name, spec);
-  for (const { metadata: { id } } of resources.state.snapshot(MEMBERS)) {
-    if (!members.has(id)) resources.remove(MEMBERS.type, id);
+  for (const [name, member] of members) setMember(boot, name, member);
+  for (const { metadata: { id } } of boot.resources.state.snapshot(MEMBERS)) {
+    if (!members.has(id)) setMember(boot, id, undefined);
   }
+  publishKubePrism(boot);
 }

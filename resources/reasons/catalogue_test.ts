@@ -87,7 +87,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
-    RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported`,
+    RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
+    WorkersDependOnServer`,
 };
 
 const ADVICE = [

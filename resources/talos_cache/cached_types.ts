@@ -27,6 +27,7 @@ export const CACHED_TYPES: readonly ResourceType[] = [
   runtime.TalosImageFactorySchematic,
   cluster.TalosInfo,
   runtime.TalosKernelCmdline,
+  cluster.TalosKubePrismConfig,
   network.TalosLinkStatus,
   runtime.TalosMachineStatus,
   cluster.TalosMember,

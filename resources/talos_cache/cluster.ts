@@ -9,7 +9,11 @@ import {
   MemberSpecSchema,
 } from "../../proto/gen/talos/resource/cluster_pb.ts";
 import { MemberSpecSchema as EtcdMemberSpecSchema } from "../../proto/gen/talos/resource/etcd_pb.ts";
-import { NodenameSpecSchema, NodeStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
+import {
+  KubePrismConfigSpecSchema,
+  NodenameSpecSchema,
+  NodeStatusSpecSchema,
+} from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { READABLE } from "./access.ts";
 
 /** The machine's member of etcd; the ID ends in `local`. */
@@ -42,6 +46,16 @@ export const TalosInfo = defineResource({
       name: "Cluster Name",
       jsonPath: "{.clusterName}",
     }],
+  },
+});
+
+/** The API servers that the machine's KubePrism knows; absent while KubePrism is off. */
+export const TalosKubePrismConfig = defineResource({
+  type: "KubePrismConfigs.kubernetes.talos.dev",
+  schema: KubePrismConfigSpecSchema,
+  ...READABLE,
+  display: {
+    printColumns: [{ name: "Endpoints", jsonPath: "{.endpoints}" }],
   },
 });
 

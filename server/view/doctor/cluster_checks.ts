@@ -36,7 +36,7 @@ import { upgradeCommands, type VersionVerdict } from "./version_check.ts";
 type ClusterResource = Resource<typeof Cluster>;
 
 /** A finding whose fix changes the cluster. An owner such as a git source would undo a command. */
-function changeOf(
+export function changeOf(
   { metadata }: ClusterResource,
   reason: Reason,
   commands: readonly string[],

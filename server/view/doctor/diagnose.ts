@@ -21,6 +21,7 @@ import {
 } from "./cluster_checks.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
+import { checkServerOutage } from "./outage_check.ts";
 import { checkProblems } from "./problem_check.ts";
 import {
   checkNotifications,
@@ -60,6 +61,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     findings.push(
       ...checkEtcdBackups(facts, cluster),
       ...await checkNextBoot(state, cluster.metadata.id),
+      ...await checkServerOutage(facts, cluster),
       ...checkControlPlanes(facts, cluster),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
