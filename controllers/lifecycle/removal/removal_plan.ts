@@ -276,7 +276,7 @@ function resetStep(situation: Situation): Outcome {
 
 function waitForConnection(situation: Situation): Outcome {
   const end = situation.removal.hasChecks
-    ? ""
+    ? ", which skips the cluster's health checks"
     : `; after ${NO_RESET_MS / 86_400_000} days the removal finishes without a reset`;
   const advice = `start and connect it, or ${forceRemoveAdvice(situation)}${end}`;
   return { kind: "wait", waiting: RemovalBlocked(`${disconnectedMessage(situation)}: ${advice}`) };

@@ -78,11 +78,11 @@ const CASES: Readonly<Record<string, readonly [Case, RegExp]>> = {
     at: ["reset", WEEKS],
     removal: QUEUED,
   }, /^wait reset/],
-  "promises no timeout with health checks": [{
+  "promises no timeout with health checks, and says that a release skips them": [{
     at: ["reset", 0],
     removal: { hasChecks: true },
     facts: AWAY,
-  }, /release \S+$/],
+  }, /release \S+, which skips the cluster's health checks$/],
   "reports a running reset despite a lock": [
     { at: ["reset", 0], resetAgo: 5, removal: LOCKED },
     /being reset$/,

@@ -8,6 +8,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
+import { readDisruptionPolicy } from "../../../controllers/safety/disruption/policy.ts";
 import {
   type CONDITION_INPUTS,
   decideCondition,
@@ -119,7 +120,15 @@ export function leftBehind(state: StateView, member: Member, isLast: boolean): s
   const etcd = isLast
     ? "a cluster without etcd, which only a backup brings back"
     : "its member of etcd, if the others have no quorum without it; the audit removes it once they have";
-  return [disk, "its pods, which are not evicted first", ...(isControlPlane ? [etcd] : [])];
+  const data = readDisruptionPolicy(state, clusterOf(member)).hasChecks
+    ? ["its volumes, which may hold the only copy of some data: the health checks are skipped"]
+    : [];
+  return [
+    disk,
+    "its pods, which are not evicted first",
+    ...data,
+    ...(isControlPlane ? [etcd] : []),
+  ];
 }
 
 function describeDiskOutcome(state: StateView, { metadata: { id } }: Member): string {

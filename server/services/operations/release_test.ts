@@ -2,7 +2,9 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { startHarness } from "../../../lib/cosi/testing.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   LABEL_CLUSTER,
   LABEL_MACHINE_REQUEST,
@@ -25,6 +27,22 @@ Deno.test("leftBehind() reports that a provider wipes or destroys the disks", as
     told.push(/its provider (\w+)/.exec(lines.join())?.[1]);
   }
   deepStrictEqual(told, [undefined, "wipes", "destroys"]);
+});
+
+Deno.test("leftBehind() reports that the health checks are skipped", async () => {
+  await using harness = startHarness();
+  const told = [];
+  for (
+    const [id, annotations] of [["a", {}], ["b", {
+      [SETTINGS.healthChecks.key]: "longhorn",
+    }]] as const
+  ) {
+    await harness.create(Cluster, id, {}, { annotations });
+    await harness.create(ClusterMachine, id, {}, { labels: { [LABEL_CLUSTER]: id } });
+    const member = await harness.eventually(ClusterMachine, id);
+    told.push(leftBehind(await harness.state(), member, false).join().includes("health checks"));
+  }
+  deepStrictEqual(told, [false, true]);
 });
 
 Deno.test("requireDead() needs the word of Kubernetes, and not only a lost tunnel", async () => {
