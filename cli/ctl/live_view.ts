@@ -43,11 +43,14 @@ export async function keepOpen(
   signal: AbortSignal,
   mayWait: () => boolean,
   watch: () => Promise<void>,
+  onAway?: () => void,
 ): Promise<void> {
   for (let attempt = 1; !signal.aborted; attempt++) {
     await watch().catch((error) => {
       const isRetried = isServerAway(error) && (mayWait() || attempt < FIRST_READ_ATTEMPTS);
-      if (!signal.aborted && !isRetried) throw error;
+      if (signal.aborted) return;
+      if (!isRetried) throw error;
+      onAway?.();
     });
     await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
   }
@@ -61,6 +64,7 @@ export async function followTypes(
   types: Types,
   changed: (view: LiveView) => void,
   signal: AbortSignal,
+  onAway?: () => void,
 ): Promise<void> {
   const all = new Map<ResourceType, ReadonlyMap<string, Resource<ResourceType>>>();
   // The cast is safe: each map holds only resources of the type that is its key.
@@ -84,7 +88,7 @@ export async function followTypes(
           }
           if (all.size === types.length) changed(view);
         }
-      })
+      }, onAway)
     ),
   );
 }

@@ -12,6 +12,8 @@ import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/control
 import { followTypes } from "../live_view.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 
+const AWAY = "batuta: the server is unreachable; waiting for it";
+
 /**
  * Calls `look` after each resource change until it returns a result. `say` prints a line unless it
  * equals the previous line.
@@ -31,16 +33,27 @@ export async function followCluster<T>(
     if (line !== said) console.log(oneLine(line));
     said = line;
   };
-  followTypes(state, [
-    [Cluster],
-    [ControllerWait, selectionOf({ [LABEL_ITEM_ID]: cluster })],
-    ...types.map((type) => [type, selectionOf({ [LABEL_CLUSTER]: cluster })] as const),
-  ], (view) => {
-    if (view(Cluster).get(cluster)?.metadata.phase !== "running") {
-      return reject(new CodedError("notFound", `Cluster "${cluster}" is being removed`));
-    }
-    const result = look(view, say);
-    if (result !== undefined) resolve(result);
-  }, stop.signal).catch(reject);
+  // Without this, the last step would seem to go on while nothing happens.
+  const sayAway = (): void => {
+    if (said !== AWAY) console.error(AWAY);
+    said = AWAY;
+  };
+  followTypes(
+    state,
+    [
+      [Cluster],
+      [ControllerWait, selectionOf({ [LABEL_ITEM_ID]: cluster })],
+      ...types.map((type) => [type, selectionOf({ [LABEL_CLUSTER]: cluster })] as const),
+    ],
+    (view) => {
+      if (view(Cluster).get(cluster)?.metadata.phase !== "running") {
+        return reject(new CodedError("notFound", `Cluster "${cluster}" is being removed`));
+      }
+      const result = look(view, say);
+      if (result !== undefined) resolve(result);
+    },
+    stop.signal,
+    sayAway,
+  ).catch(reject);
   return await promise.finally(() => stop.abort());
 }
