@@ -364,21 +364,23 @@ function createWork(controller: Controller, shared: RunShared): Work {
       timers,
       tracer,
       onRead,
-      onCall: (id, call) => noteCall(controller, shared, id, call),
+      onCall: (...call) => noteCall(controller, shared, ...call),
     });
 }
 
 /**
- * Reports that a call is in progress. A retry keeps the previous error, which is more informative.
+ * Reports that a call is in progress. A retry keeps the previous error or blocker, and its age.
  */
 function noteCall(
   { name, primary }: DerivingController,
   { waits, clock }: RunShared,
   id: string,
   call: "act" | "finalize",
+  waiting?: Reason,
 ): void {
-  const present = waits.find(name, id)?.state ?? "waiting";
-  if (present === "failing" || present === "stopped") return;
+  const present = waits.find(name, id);
+  if (present?.state === "failing" || present?.state === "stopped") return;
+  if (waiting && waiting.severity !== "progress" && waiting.message === present?.reason) return;
   waits.set({
     controller: name,
     type: primary.type,

@@ -62,7 +62,7 @@ export interface ItemOptions {
   readonly tracer: Tracer;
   readonly onRead: () => void;
   /** Called when a call to an external system starts for an item. */
-  readonly onCall: (id: string, call: "act" | "finalize") => void;
+  readonly onCall: (id: string, call: "act" | "finalize", waiting?: Reason) => void;
 }
 
 type AnyPlan = Plan<ResourceType, unknown> | PlanMany<ResourceType, unknown>;
@@ -189,6 +189,7 @@ class Run {
       const result = await this.#call(
         "act",
         async () => await controller.act?.(primary, plan.action, { facts, signal }),
+        plan.waiting,
       );
       observed = result as Record<string, unknown> | undefined;
     }
@@ -230,12 +231,12 @@ class Run {
   }
 
   /** Traces and reports a call to an external system. */
-  #call<T>(name: "act" | "finalize", call: () => Promise<T>): Promise<T> {
+  #call<T>(name: "act" | "finalize", call: () => Promise<T>, waiting?: Reason): Promise<T> {
     const { controller, state, tracer, onCall } = this.#options;
     // Intent is stored before the call. Users cannot pause or lock meanwhile either.
     const refusal = controller.actsWhileReadOnly ? undefined : state.writability?.refusal();
     if (refusal !== undefined) return Promise.reject(refusal);
-    onCall(this.#id, name);
+    onCall(this.#id, name, waiting);
     return tracer.span(name, { controller: controller.name, id: this.#id }, call);
   }
 

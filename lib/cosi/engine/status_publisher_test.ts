@@ -87,6 +87,33 @@ Deno.test("the engine publishes a long-running call as a wait", async () => {
   await harness.eventuallyGone(TYPES.waits, "test.SlowController/a");
 });
 
+Deno.test("the engine keeps a blocked wait while it repeats the call that is refused", async () => {
+  const [repeated, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let calls = 0;
+  const controller = defineController({
+    name: "test.RefusedController",
+    primary: Source,
+    output: Target,
+    plan: (): Plan<typeof Target, string> => ({
+      kind: "write",
+      action: "go",
+      spec: {},
+      waiting: { ...testReason("refused"), severity: "blocked" },
+      retryAfterMs: 1,
+    }),
+    act: async () => {
+      if (++calls === 1) return;
+      repeated.resolve();
+      await gate.promise;
+    },
+  });
+  await using harness = startHarness(controller, { shows: TYPES });
+  await harness.create(Source, "a", {});
+  await repeated.promise;
+  const { reason } = await harness.eventuallyWaits(controller.name, "a").finally(gate.resolve);
+  strictEqual(reason, "refused");
+});
+
 Deno.test("the engine deletes stale waits that it published before a restart", async () => {
   await using harness = startHarness(CONTROLLER, { shows: TYPES });
   await harness.create(Source, "a", {});
