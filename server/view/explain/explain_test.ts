@@ -317,3 +317,19 @@ Deno.test("a summary that needs a person is not hidden by normal progress below 
   });
   deepStrictEqual(await codesOf(state, Cluster, "prod"), ["MachineSetConfigErrors"]);
 });
+
+Deno.test("explain() does not blame an absent input for a call that is in progress", async () => {
+  const state = openWorld();
+  put(state, Controller, "test.Acting", {
+    primary: kindOf(Link),
+    inputs: [{ kind: kindOf(Machine), rule: "sameId" }],
+  });
+  put(state, Link, A, {});
+  putWait(state, Link, A, EngineReason.NotApplicable("nothing needs it"), {
+    controller: "machine.MachineController",
+    state: "declined",
+  });
+  const acting = EngineReason.ActionInProgress();
+  putWait(state, Link, A, acting, { controller: "test.Acting", state: "acting" });
+  deepStrictEqual(await codesOf(state, Link, A), [acting.code]);
+});

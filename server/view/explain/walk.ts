@@ -156,7 +156,8 @@ export class Walk {
     const reasons: Explanation[] = [];
     for (const wait of waits) {
       const blockers = wait.blockers.map(({ namespace, type, id }) => ({ namespace, type, id }));
-      const refs = [...blockers, ...this.#missingInputs(wait.controller, stored)];
+      const missing = wait.state === "acting" ? [] : this.#missingInputs(wait.controller, stored);
+      const refs = [...blockers, ...missing];
       const because: Explanation[] = [];
       for (const ref of refs) because.push(await this.resource(ref, depth));
       const cluster = type === Cluster.type ? id : labels[LABEL_CLUSTER];
