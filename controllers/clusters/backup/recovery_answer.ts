@@ -105,7 +105,8 @@ function listSteps(
   return [
     source !== "" && `save the current etcd data of ${source} as a backup, and verify it`,
     wiped.length > 0 &&
-    `wipe the volume of etcd (EPHEMERAL, unless it has its own) and reboot: ${idsOf(wiped)}`,
+    `wipe the volume of etcd (EPHEMERAL, unless it has its own) and reboot: ${idsOf(wiped)}; ` +
+      "their pods stop without a drain, and so does DNS if CoreDNS runs only there",
     header === undefined
       ? "start etcd from that backup; writes that this member had not received are lost"
       : `start etcd from ${snapshot} (verified); all data written after ` +

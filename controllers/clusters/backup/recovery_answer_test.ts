@@ -57,6 +57,10 @@ Deno.test("answerRequest() picks the member with the newest data, and never a st
   ]);
 });
 
+Deno.test("answerRequest() says that the pods of the control planes stop", () => {
+  match(ask([-5], { snapshot: "s" }).answer.steps.join("\n"), /reboot: a; .*without a drain.*DNS/);
+});
+
 Deno.test("answerRequest() refuses requests that could lose data", () => {
   const cases = [
     [ask([-5, -5, "empty"], {}), /has its quorum/],
