@@ -50,7 +50,8 @@ export function withDisruptions(
   const annotations = { ...before };
   for (const [option, { key }, keepsCase] of OPTIONS) {
     const text = options[option]?.trim();
-    if (text?.toLowerCase() === "default") delete annotations[key];
+    const word = text?.toLowerCase();
+    if (word === "default" || word === "none" && option === "healthChecks") delete annotations[key];
     else if (text !== undefined) annotations[key] = keepsCase ? text : text.toLowerCase();
   }
   return annotations;
