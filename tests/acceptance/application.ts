@@ -33,6 +33,11 @@ export interface RequestCounts {
 export interface Application extends AsyncDisposable {
   /** Waits until both replicas are ready, and new requests succeed. */
   untilWhole(): Promise<void>;
+  /**
+   * Replaces both replicas. Stale routing, as of a kube-proxy with an old CA, serves only the old
+   * pods.
+   */
+  redeploy(): Promise<void>;
   /** The requests since the last call. */
   collect(): RequestCounts;
 }
@@ -89,6 +94,14 @@ function observe({ kubectl, kubeconfig, eventually }: Clients): Application {
         ok(inARow >= WHOLE_AFTER, "requests fail");
         const ready = "--output=jsonpath={.status.readyReplicas} ready";
         deepStrictEqual(await kubectl(["get", NAMESPACE, "deployment/web", ready]), "2 ready");
+      });
+    },
+    async redeploy() {
+      await kubectl(["rollout", "restart", NAMESPACE, "deployment/web"]);
+      await eventually("only new replicas exist", async () => {
+        await kubectl(["rollout", "status", NAMESPACE, "deployment/web", "--timeout=30s"]);
+        const pods = await kubectl(["get", NAMESPACE, "pods", "--selector=app=web", "-o=name"]);
+        deepStrictEqual(pods.trim().split("\n").length, 2);
       });
     },
     collect() {

@@ -67,6 +67,7 @@ function describeProbes({ reads, retried, longestGapMs, outages }: ProbeResults)
 async function runStep(step: Step, context: StepContext, probe?: ApiProbe): Promise<Outcome> {
   const startMs = performance.now();
   const { remark, failure } = await step.run(context).then(async (remark) => {
+    if (!step.isReadOnly) await context.application?.redeploy();
     await context.application?.untilWhole();
     return remark;
   }).then(

@@ -35,6 +35,8 @@ export interface Step {
   readonly name: string;
   /** When the Kubernetes API may be down; with one control plane, any restart interrupts it. */
   readonly allowsDowntime?: "always" | "withOneControlPlane";
+  /** Whether the step changes no machine, so that no new deployment has to prove them afterwards. */
+  readonly isReadOnly?: true;
   /** The smallest number of machines on which the step proves something. */
   readonly machines?: number;
   /** The option that the step needs and the run lacks. */
@@ -135,11 +137,6 @@ async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"):
   const after = await readCas(context, section);
   ok(after.length === 1, `the machines use ${after.length} different CAs`);
   notDeepStrictEqual(after, before, "the CA has not changed");
-  if (ca === "talos-ca" || context.application === undefined) return;
-  // A kube-proxy with the old CA keeps routing, but never learns the addresses of new pods.
-  for (const verb of ["restart", "status"]) {
-    await context.kubectl(["rollout", verb, "--namespace=acceptance", "deployment/web"]);
-  }
 }
 
 async function upgradeKubernetes(context: StepContext): Promise<void> {
@@ -170,11 +167,12 @@ const RESTARTS = { allowsDowntime: "withOneControlPlane" } as const;
 
 /** The steps between creation and deletion, during which the Kubernetes API is probed. */
 export const STEPS: readonly Step[] = [
-  { name: "application", run: deployApplication },
-  { name: "kubectl", run: useKubectl },
-  { name: "talosctl", run: useTalosctl },
+  { name: "application", isReadOnly: true, run: deployApplication },
+  { name: "kubectl", isReadOnly: true, run: useKubectl },
+  { name: "talosctl", isReadOnly: true, run: useTalosctl },
   {
     name: "encryption",
+    isReadOnly: true,
     missingOption: ({ options }) => options.diskEncryption ? undefined : "--disk-encryption",
     run: checkEncryption,
   },
@@ -197,7 +195,7 @@ export const STEPS: readonly Step[] = [
     run: (context) => containDeferredFailure(context, patch),
   })),
   { name: "reboot", ...RESTARTS, run: rebootMachines },
-  { name: "backup", run: backUp },
+  { name: "backup", isReadOnly: true, run: backUp },
   { name: "restore", allowsDowntime: "always", run: restore },
   { name: "rotate-talos-ca", ...RESTARTS, run: (context) => rotateCa(context, "talos-ca") },
   {
