@@ -85,7 +85,9 @@ export async function readExecResult(body: AsyncIterable<Uint8Array>): Promise<E
     ]);
     const { status, message } = parseTree(textOf(STATUS));
     if (status === undefined) continue;
-    const cause = textOf(STDERR).trim() || asText(message) || "the command has failed";
+    // The API server quotes the kubelet's URL, whose query has the whole command.
+    const cause = textOf(STDERR).trim() || asText(message).replace(/\?command=[^"\s]*/, "") ||
+      "the command has failed";
     return { output: textOf(STDOUT), error: status === "Success" ? "" : cause.slice(-MAX_REASON) };
   }
   throw new CodedError("unavailable", "the connection ended before the command did");

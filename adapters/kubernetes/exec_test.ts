@@ -38,3 +38,11 @@ Deno.test("readExecResult() reports a failure, a missing status and an oversized
   await rejects(read(frame(0x82, "\x010 ok\n")), /ended before the command/);
   await rejects(read([0x82, 127]), /exceeds/);
 });
+
+Deno.test("readExecResult() leaves the command out of a URL in the error", async () => {
+  const request = 'error sending request: Post "https://10.5.0.14:10250/exec/kube-system/a/b';
+  const cause = '": remote error: tls: internal error';
+  const message = `${request}?command=perl&command=${"%24x".repeat(500)}&output=1${cause}`;
+  const status = frame(0x82, `\x03${JSON.stringify({ status: "Failure", message })}`);
+  deepStrictEqual((await read(status)).error, request + cause);
+});
