@@ -66,7 +66,7 @@ export class BarePodTable {
     if (name === undefined) return method === "POST" ? this.#create(parseTree(body)) : undefined;
     const pod = this.#pods.get(name);
     if (pod === undefined) return undefined;
-    if (action === "/exec") return this.#exec(pod, query.getAll("command"));
+    if (action === "/exec") return this.#exec(pod, query);
     if (action === "/log") {
       const isLost = this.network.hidesLogs.has(this.#hostOf(pod)?.nodeName() ?? "");
       return { status: 200, contentType: "text/plain", body: isLost ? "" : "started\n" };
@@ -78,16 +78,21 @@ export class BarePodTable {
   }
 
   /** The body of the reply is the command's output, which `server.ts` sends over a WebSocket. */
-  #exec(pod: BarePod, command: readonly string[]): KubernetesReply {
-    if (this.#hostOf(pod)?.lacksCertificate?.()) {
-      const cause = "error dialing backend: remote error: tls: internal error";
-      return failure(500, "InternalError", cause);
+  #exec(pod: BarePod, query: URLSearchParams): KubernetesReply {
+    const host = this.#hostOf(pod);
+    const reply = { status: 101, contentType: "text/plain", body: "" };
+    if (host?.lacksCertificate?.()) {
+      const name = asText(valueAt(pod.object, "metadata", "name"));
+      const command = new URLSearchParams([...query].filter(([key]) => key === "command"));
+      const url = `https://${host.address}:10250/exec/kube-system/${name}?${command}&output=1`;
+      const cause = "remote error: tls: internal error";
+      return { ...reply, execError: `error sending request: Post "${url}": ${cause}` };
     }
-    const body = this.#hostOf(pod) &&
-      this.network.exec(pod.uid, command, [...this.#services.values()]);
+    const services = [...this.#services.values()];
+    const body = host && this.network.exec(pod.uid, query.getAll("command"), services);
     return body === undefined
-      ? failure(500, "InternalError", "the emulated container cannot run this command")
-      : { status: 101, contentType: "text/plain", body };
+      ? { ...reply, execError: "the emulated container cannot run this command" }
+      : { ...reply, body };
   }
 
   #answerService({ method, body }: KubernetesRequest, name = ""): KubernetesReply | undefined {

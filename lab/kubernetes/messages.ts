@@ -29,6 +29,8 @@ export interface KubernetesReply {
   readonly status: number;
   readonly contentType: string;
   readonly body: string | ReadableStream<string>;
+  /** Why an `exec` has failed. The API server upgrades the connection before it calls the kubelet. */
+  readonly execError?: string;
 }
 
 /** Creates a JSON reply. */

@@ -50,7 +50,7 @@ export async function serveKubernetes(
         wantsTable: headers.get("accept")?.includes("as=Table") ?? false,
         body,
       }, state);
-      return reply.status === 101 ? answerExec(headers, String(reply.body)) : reply;
+      return reply.status === 101 ? answerExec(headers, reply) : reply;
     });
   } catch {
     // The TLS layer has already reported a failed handshake to the client.

@@ -26,7 +26,7 @@ const CASES = [
     "workers",
     "serverTLSBootstrap",
     "machine: {kubelet: {extraConfig: {serverTLSBootstrap: true}}}",
-    /exec in a pod .* tls: internal error|kubelet-csr/,
+    /exec in a pod [^%]* tls: internal error|kubelet-csr/,
   ],
 ] as const;
 

@@ -26,7 +26,8 @@ export function probeClientOf(
         return { status: 200, text: JSON.stringify({ status: { addresses } }) };
       }
       const reply = pods.answer({ method, path, query, body: String(body), user: undefined });
-      return { status: reply?.status ?? 404, text: String(reply?.body) };
+      const { status = 404, execError } = reply ?? {};
+      return execError ? { status: 500, text: execError } : { status, text: String(reply?.body) };
     });
   return {
     ...probePodCalls({ call }),

@@ -77,9 +77,7 @@ export function describeOpen(probes: readonly Probe[]): string {
 /** The kubelet and containerd wrap an error many times, so the end of a long text has the cause. */
 export function innermost(error: string): string {
   // Each attempt has a new sandbox ID, which would make the same failure look like a new one.
-  const cause = error.replaceAll(/\b[0-9a-f]{64}\b/g, "...")
-    // The URL of a failed `exec` has the whole program.
-    .replaceAll(/\?command=[^"\s]*/g, "");
+  const cause = error.replaceAll(/\b[0-9a-f]{64}\b/g, "...");
   if (cause.length <= MAX_CAUSE_LENGTH) return cause;
   return cause.slice(-MAX_CAUSE_LENGTH).replace(/^.{0,120}?: /s, "");
 }
