@@ -24,7 +24,10 @@ export interface LogCalls {
     target: TalosTarget,
     options: Signalled,
   ): Promise<ReadonlyMap<string, readonly number[]>>;
-  /** The last lines of a log. They may contain secrets and control characters. */
+  /**
+   * The last lines of a log. They may contain secrets and control characters. For a service whose
+   * process cannot be started, this is Talos's error, because the log is that of an earlier process.
+   */
   readLog(target: TalosTarget, source: LogSource, options: Signalled): Promise<string[]>;
 }
 
@@ -34,23 +37,28 @@ const MAX_BYTES = 256 << 10;
 
 /** Talos has no service state for an exit, only this text. */
 const EXITED = /going to restart/;
+/** The end of that text if no process has run. */
+const START_ERROR = /going to restart[^:]*: ((?:failed to (?:create|start)|error starting) .*)/s;
 
 /** Creates the calls over a table of sessions. */
 export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
+  const readEvents = async (target: TalosTarget, signal: AbortSignal) => {
+    const { messages } = await sessions.open(target).machine
+      .serviceList({}, { signal, timeoutMs: CALL_MS });
+    return new Map(messages[0]?.services.map(({ id, events }) => [id, events?.events ?? []]));
+  };
   return {
-    readServiceExits: async (target, { signal }) => {
-      const { messages } = await sessions.open(target).machine
-        .serviceList({}, { signal, timeoutMs: CALL_MS });
-      return new Map(
-        messages[0]?.services.map(({ id, events }) => [
-          id,
-          (events?.events ?? []).flatMap(({ msg, ts }) =>
-            ts && EXITED.test(msg) ? timestampMs(ts) : []
-          ),
-        ]),
-      );
-    },
+    readServiceExits: async (target, { signal }) =>
+      new Map([...await readEvents(target, signal)].map(([id, events]) => [
+        id,
+        events.flatMap(({ msg, ts }) => ts && EXITED.test(msg) ? timestampMs(ts) : []),
+      ])),
     readLog: async (target, source, { signal }) => {
+      if ("service" in source) {
+        const event = (await readEvents(target, signal)).get(source.service)?.at(-1);
+        const error = START_ERROR.exec(event?.msg ?? "")?.[1];
+        if (error !== undefined) return [`Error: ${error}`];
+      }
       const request = "service" in source ? { namespace: "system", id: source.service } : {
         namespace: "k8s.io",
         driver: ContainerDriver.CRI,

@@ -141,15 +141,20 @@ export function setService(
   id: string,
   state: ServiceState,
   message = "",
-  { health = state === "Running" ? "healthy" : "unhealthy", output = "" }: {
+  { health = state === "Running" ? "healthy" : "unhealthy", output = "", isRetry = false }: {
     readonly health?: ServiceHealth;
     readonly output?: string;
+    /** Records the event even if it repeats the last one. */
+    readonly isRetry?: boolean;
   } = {},
 ): void {
   const changedMs = boot.core.clock.nowMs();
   const previous = boot.services.get(id);
   const healthChangedMs = previous?.health === health ? previous.healthChangedMs : changedMs;
-  if (previous?.state !== state || previous.message !== message || previous.health !== health) {
+  if (
+    isRetry || previous?.state !== state || previous.message !== message ||
+    previous.health !== health
+  ) {
     const status = { state, health, message, output, changedMs, healthChangedMs };
     boot.services.set(id, status);
     const history = boot.serviceHistory.get(id) ?? [];

@@ -41,6 +41,15 @@ export function startErrorOf(
     : flagError(program, versionOf(image), flags);
 }
 
+/** Why runc cannot mount one of the kubelet's `extraMounts`. It needs a file system or a bind option. */
+export function mountErrorOf(boot: Boot): string | undefined {
+  const mount = asTrees(sectionOf(boot, "kubelet").extraMounts).find(({ type, options }) =>
+    (type ?? "none") === "none" && ![options].flat().some((word) => /^r?bind$/.test(asText(word)))
+  );
+  return mount &&
+    `error mounting "${mount.source}" to rootfs at "${mount.destination}": no such device`;
+}
+
 /** The Kubernetes version of an image, with `v`. */
 export function versionOf(image: string): string {
   return `v${versionOfImage(image) ?? "1.34.1"}`;

@@ -3,11 +3,11 @@
 /** The kubelet as a Talos service: started, restarted after a change, or crashing. @module */
 
 import type { Boot } from "../boot/boot.ts";
-import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
+import { crashLoop, failToCreate, startedMessage } from "../boot/crash_loop.ts";
 import { setService } from "../boot/status.ts";
 import { pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import { startOutput } from "../logs/process_output.ts";
-import { isImageMissing, startErrorOf, versionOf } from "./components.ts";
+import { isImageMissing, mountErrorOf, startErrorOf, versionOf } from "./components.ts";
 import type { KubeletSpec } from "./runtime.ts";
 
 const ID = "kubelet";
@@ -55,6 +55,8 @@ async function runProcess(
   while (await isImageMissing(boot, spec.image)) {
     if (await waitUpTo(boot, scaled(boot, REAL_MS.firstBackOff), mustStop)) return;
   }
+  const mountError = mountErrorOf(boot);
+  if (mountError !== undefined) return await failToCreate(boot, ID, mountError, mustStop);
   if (real !== undefined) return await real(spec, mustStop);
   const error = startErrorOf(boot, ID, spec);
   if (error !== undefined) return await crashLoop(boot, ID, error, mustStop);

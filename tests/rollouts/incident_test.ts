@@ -15,6 +15,9 @@ import { ctl, listResources, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 const BAD_KUBELET = "machine: {kubelet: {extraArgs: {max-podz: '200'}}}\n";
+/** Without the option `bind`, the type must be a file system. */
+const BAD_MOUNT = "machine: {kubelet: {extraMounts: " +
+  "[{type: none, source: /var/lib/a, destination: /var/lib/a, options: [rw]}]}}\n";
 const BAD_CONTAINERD = "machine: {files: [{op: create, content: 'SystemdCgroup = true', " +
   "path: /etc/cri/conf.d/20-customization.part}]}\n";
 
@@ -79,6 +82,7 @@ Deno.test("a bad patch is reported with its error", async (t) => {
     ["kube-apiserver", "cluster: {apiServer: {extraArgs: {oops: x}}}", /^unknown flag: --oops$/],
     ["kube-scheduler", "cluster: {scheduler: {extraArgs: {oops: x}}}", /^unknown flag: --oops$/],
     ["etcd", "cluster: {etcd: {extraArgs: {oops: x}}}", /^flag provided but not defined: -oops$/],
+    ["kubelet", BAD_MOUNT, /^failed to create task: .* at "\/var\/lib\/a": no such device$/],
     ["cri", BAD_CONTAINERD, /^RunPodSandbox failed: .*for systemd cgroups/],
   ] as const;
   for (const [component, patch, error] of cases) {

@@ -25,7 +25,7 @@ const KLOG_PREFIX = /^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] /;
 /** The last words of Go's flag parsers, klog, zap, logrus, a panic and a failed exec. */
 const FATAL =
   /^(?:Error: |flag provided but not defined|invalid (?:boolean )?value |panic: |exec |F\d{4} |containerd: )|"command failed"|"level":"(?:fatal|panic)"|level=fatal/;
-const ERROR = /^E\d{4} |"err":"|"level":"error"|level=error|\bERROR\b/;
+const ERROR = /^Error: |^E\d{4} |"err":"|"level":"error"|level=error|\bERROR\b/;
 
 const SECRET_NAME = String
   .raw`(?:password|passwd|passphrase|secret|token|api[-_]?key|access[-_]?key)`;
