@@ -21,7 +21,7 @@ import { correct } from "./corrections.ts";
 import { type Draft, draftOf, isControlPlane, put, read, removeKind, take } from "./draft.ts";
 import { ADMISSION, ADMISSION_KIND, CONTROL_PLANE_ROLE, MOVES } from "./moves.ts";
 import { convertSwitches, moveFields, type Targets, toDocuments } from "./to_documents.ts";
-import { EXCLUSIVE_KINDS, hasFields, toFields } from "./to_fields.ts";
+import { DISCOVERY, EXCLUSIVE_KINDS, hasFields, toFields } from "./to_fields.ts";
 
 /** What the patches are applied for. */
 export interface ConvertOptions {
@@ -33,7 +33,7 @@ export interface ConvertOptions {
 
 /** Deleting one of these documents turns off what the v1alpha1 form has on by default. */
 const DEFAULT_FEATURES: ReadonlySet<string> = new Set([
-  "DiscoveryServiceConfig",
+  DISCOVERY,
   "KubeFlannelCNIConfig",
   "KubePrismConfig",
   ADMISSION_KIND,
@@ -162,6 +162,8 @@ function convert(
     }
     moveFields(draft, targets);
   }
+  // Without the public service, only a patch adds this kind, such as that of the embedded service.
+  if (draft.values().some(({ kind }) => kind === DISCOVERY)) targets.add(DISCOVERY);
   convertSwitches(draft, targets);
   // Only the v1alpha1 form has `extraMounts`, so all kubelet settings move there.
   const kubelet = targets.has("KubeletConfig") && read(draft, "machine.kubelet") !== undefined

@@ -3,8 +3,9 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
-import { parseDocuments } from "../documents.ts";
+import { discoveryEndpointsOf, parseDocuments } from "../documents.ts";
 import { changedSettings } from "../effects/settings.ts";
+import { EMBEDDED_DISCOVERY_URL, embeddedDiscoveryPatch } from "../embedded_discovery.ts";
 import { generateManagedBase } from "../generate/managed.ts";
 import { applyPatches } from "../patch/patch.ts";
 import { generateBundle } from "../secrets/bundle.ts";
@@ -18,7 +19,11 @@ const bundle = await generateBundle({
   nowMs: 0,
 });
 
-function baseOf(machineType: "controlplane" | "worker", version = "v1.14"): string {
+function baseOf(
+  machineType: "controlplane" | "worker",
+  version = "v1.14",
+  clusterDiscovery = true,
+): string {
   return generateManagedBase({
     bundle,
     machineType,
@@ -26,7 +31,7 @@ function baseOf(machineType: "controlplane" | "worker", version = "v1.14"): stri
     endpoint: "https://192.0.2.1:6443",
     kubernetesVersion: "1.34.1",
     contract: parseContract(version),
-  }, { installDisk: "/dev/sda", installImage: "example.org/installer:v1.14.0" });
+  }, { installDisk: "/dev/sda", installImage: "example.org/installer:v1.14.0", clusterDiscovery });
 }
 
 const [CONTROL_PLANE, WORKER] = [baseOf("controlplane"), baseOf("worker")];
@@ -326,4 +331,22 @@ Deno.test("search domains of the older form are appended, and those of the docum
     applyConvertedPatches(base, patches).match(/\w\.org/g)?.join(" ");
   strictEqual(domainsAfter(older("b.org"), older("c.org")), "a.org b.org c.org");
   strictEqual(domainsAfter(older("b.org"), base.replace("a.org", "c.org")), "c.org");
+});
+
+Deno.test("cluster.discovery also applies to a cluster that has only the embedded service", () => {
+  const cases = [
+    ["enabled: false", []],
+    ["enabled: true", [EMBEDDED_DISCOVERY_URL]],
+    ["registries: {service: {endpoint: 'https://a.org/'}}", ["https://a.org"]],
+  ] as const;
+  for (const version of ["v1.13", "v1.14"]) {
+    for (const [fields, endpoints] of cases) {
+      const config = applyConvertedPatches(baseOf("worker", version, false), [
+        embeddedDiscoveryPatch(parseContract(version)),
+        `cluster: {discovery: {${fields}}}`,
+      ]);
+      deepStrictEqual(errorsOf(config), [], `${version} ${fields}`);
+      deepStrictEqual(discoveryEndpointsOf(parseDocuments(config)), endpoints);
+    }
+  }
 });

@@ -7,7 +7,8 @@ import { type Draft, isBlank, isControlPlane, put, read, take, takeAt } from "./
 import { ADDITIVE_MOVES, ADMISSION_KIND, CONTROL_PLANE_ROLE, LISTS, MOVES } from "./moves.ts";
 import { DEFAULT_DISCOVERY, DEFAULT_FLANNEL, SWITCHED } from "./to_documents.ts";
 
-const DISCOVERY = "DiscoveryServiceConfig";
+/** The kind of a discovery service's document. */
+export const DISCOVERY = "DiscoveryServiceConfig";
 
 /** The kinds that Talos refuses next to their v1alpha1 fields, and that are converted both ways. */
 export const EXCLUSIVE_KINDS: ReadonlySet<string> = new Set([
