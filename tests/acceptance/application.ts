@@ -100,7 +100,9 @@ function observe({ kubectl, kubeconfig, eventually }: Clients): Application {
       await kubectl(["rollout", "restart", NAMESPACE, "deployment/web"]);
       await eventually("only new replicas exist", async () => {
         await kubectl(["rollout", "status", NAMESPACE, "deployment/web", "--timeout=30s"]);
-        const pods = await kubectl(["get", NAMESPACE, "pods", "--selector=app=web", "-o=name"]);
+        // A pod that a kubelet has rejected or evicted stays until it is garbage collected.
+        const live = "--field-selector=status.phase!=Failed,status.phase!=Succeeded";
+        const pods = await kubectl(["get", NAMESPACE, "pods", "-l=app=web", live, "-o=name"]);
         deepStrictEqual(pods.trim().split("\n").length, 2);
       });
     },
