@@ -46,8 +46,10 @@ export function mountErrorOf(boot: Boot): string | undefined {
   const mount = asTrees(sectionOf(boot, "kubelet").extraMounts).find(({ type, options }) =>
     (type ?? "none") === "none" && ![options].flat().some((word) => /^r?bind$/.test(asText(word)))
   );
-  return mount &&
-    `error mounting "${mount.source}" to rootfs at "${mount.destination}": no such device`;
+  if (mount === undefined) return undefined;
+  const [source, destination] = [asText(mount.source), asText(mount.destination)];
+  return `error mounting "${source}" to rootfs at "${destination}": ` +
+    `mount ${source}:${destination} (via /proc/self/fd/6): no such device`;
 }
 
 /** The Kubernetes version of an image, with `v`. */

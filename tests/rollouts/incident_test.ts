@@ -82,7 +82,7 @@ Deno.test("a bad patch is reported with its error", async (t) => {
     ["kube-apiserver", "cluster: {apiServer: {extraArgs: {oops: x}}}", /^unknown flag: --oops$/],
     ["kube-scheduler", "cluster: {scheduler: {extraArgs: {oops: x}}}", /^unknown flag: --oops$/],
     ["etcd", "cluster: {etcd: {extraArgs: {oops: x}}}", /^flag provided but not defined: -oops$/],
-    ["kubelet", BAD_MOUNT, /^failed to create task: .* at "\/var\/lib\/a": no such device$/],
+    ["kubelet", BAD_MOUNT, /^failed to create task: .* at "\/var\/lib\/a": .* no such device$/],
     ["cri", BAD_CONTAINERD, /^RunPodSandbox failed: .*for systemd cgroups/],
   ] as const;
   for (const [component, patch, error] of cases) {
