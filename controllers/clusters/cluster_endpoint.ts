@@ -25,12 +25,17 @@ export function clusterEndpointController(): Controller {
   });
 }
 
-/** Collects the addresses in the order of the machines' IDs. */
+/**
+ * Collects the addresses in the order of the machines' IDs. An API server whose member has left etcd
+ * accepts requests and never answers, so a leaving machine is listed only if no other is ready.
+ */
 export function planClusterEndpoint(
   _cluster: Resource<typeof Cluster>,
   { controlPlanes }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ClusterEndpoint> {
-  const addresses = controlPlanes.map(({ spec }) => spec.managementAddress);
+  const staying = controlPlanes.filter(({ spec }) => !spec.isRemoved);
+  const serving = staying.some(({ spec }) => spec.ready) ? staying : controlPlanes;
+  const addresses = serving.map(({ spec }) => spec.managementAddress);
   return {
     kind: "write",
     spec: { managementAddresses: addresses.filter((address) => address !== "") },

@@ -30,6 +30,7 @@ import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/cert
 import { peekResource } from "../../lib/cosi/typed.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/control.ts";
 import type { Context } from "./context.ts";
+import { failingControlPlanes } from "./failing_control_planes.ts";
 import { type SteadyControlPlanes, steadyControlPlanes } from "./steady_control_planes.ts";
 
 /** The name under which the server appears in the audit logs of clusters. */
@@ -63,7 +64,7 @@ export function openKubernetesAccess(
       Promise.resolve(peekResource(state, type, id)),
   };
   const findTarget = (cluster: string) => findKubernetesTarget(cluster, reader);
-  const failing = new Map<string, number>();
+  const { failing, list, record } = failingControlPlanes(clock);
   const watches = new ClusterWatches({
     api,
     clock,
@@ -90,14 +91,12 @@ export function openKubernetesAccess(
     check: async (cluster, upstream, { signal }) => {
       const target = await findTarget(cluster);
       if (target === undefined) return "the cluster has no secrets or no control planes";
+      // A load balancer probes at once when its list changes.
+      list(target);
       const { isReady, reason } = await api.health({ ...target, endpoints: [upstream] }, {
         signal,
       });
-      if (isReady) failing.delete(upstream);
-      else if (!failing.has(upstream)) {
-        failing.set(upstream, clock.nowMs());
-        watches.reconnect(cluster);
-      }
+      if (record(cluster, upstream, isReady)) watches.reconnect(cluster);
       return reason;
     },
   };

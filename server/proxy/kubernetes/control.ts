@@ -25,7 +25,7 @@ import { type Invalidation, startInvalidation } from "./invalidation.ts";
 /** What the server knows about the control planes of its clusters. */
 export interface ControlPlanes extends Pick<KubernetesCaller, "credentialsOf"> {
   findTarget(cluster: string): Promise<KubernetesTarget | undefined>;
-  /** Since when all probes have failed, by the endpoint of each unhealthy control plane. */
+  /** By endpoint, since when a control plane has been unhealthy or leaving its cluster. */
   readonly failing: ReadonlyMap<string, number>;
   /** Keeps the probes of a cluster frequent, because it has a client. */
   noteUse?(cluster: string): void;

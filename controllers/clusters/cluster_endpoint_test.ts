@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { fakeResource } from "../../lib/cosi/testing.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { planClusterEndpoint } from "./cluster_endpoint.ts";
+
+/** The listed control planes, whose addresses are their states. */
+function listedOf(...states: readonly ("ready" | "unready" | "leaving")[]): unknown {
+  const controlPlanes = states.map((state) =>
+    fakeResource(ClusterMachineStatus, state, {
+      managementAddress: state,
+      ready: state === "ready",
+      isRemoved: state === "leaving",
+    })
+  );
+  const plan = planClusterEndpoint(fakeResource(Cluster, "c", {}), { controlPlanes });
+  return plan.kind === "write" && plan.spec.managementAddresses;
+}
+
+Deno.test("planClusterEndpoint() drops a leaving control plane only if another is ready", () => {
+  deepStrictEqual(listedOf("leaving", "ready", "unready"), ["ready", "unready"]);
+  deepStrictEqual(listedOf("leaving", "unready"), ["leaving", "unready"]);
+  deepStrictEqual(listedOf("leaving"), ["leaving"]);
+});
