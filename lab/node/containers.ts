@@ -41,10 +41,18 @@ function runtimeOptions({ files, version }: Boot, documents: Documents): string 
     .join("\n").replaceAll("io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri");
 }
 
+/** All labs on a host run as one user, for whom the kernel allows only 200 keyrings by default. */
+function withoutKeyrings(tables: string): string {
+  const runc = '[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]';
+  const header = /^.*\.runc\.options\]/m;
+  return (header.test(tables) ? tables : `${tables}\n${runc}\n`)
+    .replace(header, "$&\nNoNewKeyring = true");
+}
+
 /** The state of the node's container runtime. */
 export function containerItems(boot: Boot): HostItem[] {
   const documents = boot.config?.documents ?? [];
-  const config = CONTAINERD + runtimeOptions(boot, documents);
+  const config = CONTAINERD + withoutKeyrings(runtimeOptions(boot, documents));
   return [
     ...mirrorItems(documents),
     fileItem("/etc/containerd/config.toml", config),
