@@ -215,7 +215,7 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
         ignoreHTTPSErrors: true,
         permissions: ["clipboard-read", "clipboard-write"],
       });
-      context.setDefaultTimeout(Number(Deno.env.get("BATUTA_UI_WAIT_MS") ?? 60_000));
+      context.setDefaultTimeout(Number(Deno.env.get("BATUTA_UI_WAIT_MS") ?? DEADLINE_MS));
       context.setDefaultNavigationTimeout(DEADLINE_MS);
       await watchForFaults(context, [url, ...origins], faults);
       if (secured && role !== false) {
