@@ -91,8 +91,14 @@ Deno.test(
       EDITOR: `${home}/editor`,
       VISUAL: `${home}/editor`,
     });
-    const values: Record<string, string> = { BUCKET: bucket.bucket, URL: bucket.endpoint };
+    const receiver = cleanup.use(
+      Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, () => new Response()),
+    );
     const run = async (line: string): Promise<void> => {
+      const values: Record<string, string> = {
+        BUCKET: bucket.bucket,
+        URL: line.includes("webhook") ? `http://127.0.0.1:${receiver.addr.port}` : bucket.endpoint,
+      };
       const words = line.split(" ").slice(1).map((word) => values[word] ?? word);
       if (words[0] === "ctl") words.push("--endpoint", `http://127.0.0.1:${server.apiPort}`);
       const { code, out, errors } = await batuta(...words).ended;
