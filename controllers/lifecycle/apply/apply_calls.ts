@@ -11,6 +11,7 @@ import {
   needsExplicitReboot,
   needsRebootByServer,
 } from "../../../talos/config/effects/settings.ts";
+import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { isNodeTicket } from "../../safety/disruption/tickets.ts";
 import { UNCHECKED } from "../../safety/disruption/final_check.ts";
@@ -57,6 +58,11 @@ export async function tryConfig(
   }
 }
 
+/** A comment names the versions of the secrets, by which the running text is redacted and compared. */
+function isHeaderStale(present: string, wanted: string): boolean {
+  return !["", secretsHeaderOf(wanted)].includes(secretsHeaderOf(present));
+}
+
 /** Applies a configuration for good, and reboots the machine if Talos does not. */
 export async function apply(
   talos: ApplyPort,
@@ -76,7 +82,7 @@ export async function apply(
   if (found && found.drift) return { clusterMachineConfigVersion: "", ...previous, ...found };
   const willReboot = facts.current?.spec.preRebootBootId === facts.boot;
   try {
-    if (present === undefined || !isSameConfig(present, wanted)) {
+    if (present === undefined || !isSameConfig(present, wanted) || isHeaderStale(present, wanted)) {
       // Up to Talos 1.13, this call installs Talos or reboots the machine.
       const mayReboot = isFirst
         ? clear(target, { operation: "install" }, await facts.readLock())

@@ -24,7 +24,12 @@ import { loadConfig } from "../../../talos/config/config_load.ts";
 import { hashSecrets } from "../../../talos/config/effects/secret_hashes.ts";
 import { readSettings } from "../../../talos/config/effects/settings.ts";
 import { insertedSecretsOf } from "../../../talos/config/secret_values.ts";
-import { redactedRunningText, redactedText, secretHashesOf } from "../../config/config_text.ts";
+import {
+  isSameConfig,
+  redactedRunningText,
+  redactedText,
+  secretHashesOf,
+} from "../../config/config_text.ts";
 
 type Status = SpecOf<typeof ClusterMachineConfigStatus>;
 
@@ -63,7 +68,10 @@ export function compareRunning(
     : differences(loadConfig(applied), loadConfig(redacted));
   const hidden = listChangedSecrets({ status, appliedSha256, data }, running, redacted);
   const settings = [...new Set([...visible, ...hidden])];
-  if (settings.length === 0) {
+  // The texts may name different versions of a secret that have the same value.
+  const isEqual = createHash("sha256").update(data).digest("hex") === appliedSha256 &&
+    isSameConfig(running, new TextDecoder().decode(data));
+  if (settings.length === 0 || isEqual) {
     return {
       drift: undefined,
       clusterMachineConfigSha256: appliedSha256,

@@ -26,6 +26,7 @@ import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
+import { insertSecrets } from "../../../talos/config/secret_values.ts";
 import { disruptionControllers } from "../../safety/disruption/testing.ts";
 import {
   createRunningMachine,
@@ -182,4 +183,17 @@ Deno.test("planDrift() lets no interrupted change return to the applied configur
   const facts = { current, config: resource(ClusterMachineConfig, { data }), slotState: {} };
   const plan = planDrift(resource(ClusterMachine, {}), facts as Parameters<typeof planDrift>[1]);
   strictEqual(plan?.kind === "write" && plan.spec.clusterMachineConfigSha256, "running");
+});
+
+Deno.test("a machine gets a new version of a secret, although its value is the same", async () => {
+  await using fixture = await startFixture();
+  const { machine, harness, until } = fixture;
+  for (const version of [1, 3]) {
+    const secrets = new Map([["s", { value: "hunter2", version }]]);
+    const text = insertSecrets(configOf("nodeLabels: {rack: $(secret:@s)}"), secrets);
+    await harness.update(ClusterMachineConfig, "a", { data: new TextEncoder().encode(text) });
+    if (version === 1) await fixture.grant();
+    await until((spec) => match(spec.redactedCurrentMachineConfig, new RegExp(`s@${version}`)));
+    strictEqual(machine.config, text);
+  }
 });

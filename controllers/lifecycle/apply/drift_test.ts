@@ -77,6 +77,15 @@ Deno.test("compareRunning() stores no write-only secret, also if it has moved or
   }
 });
 
+Deno.test("compareRunning() sees no drift in an earlier version of a secret with the same value", () => {
+  const patched = applyPatches(BASE, ["machine: {env: {A: $(secret:@s)}}"]);
+  const configOf = (value: string, version: number) =>
+    insertSecrets(patched, new Map([["s", { value, version }]]));
+  const applied = configOf("hunter2", 3);
+  strictEqual(observe(statusOf(applied), applied, configOf("hunter2", 1)).drift, undefined);
+  ok(observe(statusOf(applied), applied, configOf("hunter3", 1)).drift);
+});
+
 Deno.test("findDriftRisks() lets only a configuration pass that keeps the change", () => {
   const spec = observe(statusOf(BASE), BASE, applyPatches(BASE, [SYSCTL]));
   const status = { metadata: newMetadata(ClusterMachineConfigStatus, "m"), spec };
