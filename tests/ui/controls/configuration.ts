@@ -11,6 +11,7 @@ import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { button, confirmPreview, preview } from "../clusters/page_actions.ts";
 import { fill, go, writeInEditor } from "../setup/page_actions.ts";
 import { type Fixture, inspect } from "./fixture.ts";
@@ -20,7 +21,13 @@ const EVERYTHING_IN_PAGE = `JSON.stringify([document.documentElement.outerHTML, 
   [...document.querySelectorAll("input,textarea")].map((field) => field.value)])`;
 
 function untilApplied({ ui }: Fixture, text: string): Promise<void> {
-  return ui.until(text, () => ui.fleet.machines.some(({ config }) => config?.includes(text)));
+  return ui.until(text, () => ui.fleet.machines.some(({ config }) => config?.includes(text)))
+    .catch((cause) => {
+      const waits = listResources(ui.state, ControllerWait)
+        .filter(({ spec }) => spec.code !== "NotApplicable")
+        .map(({ spec }) => `${spec.itemId} ${spec.code}: ${spec.reason}`);
+      throw new Error(`No machine has "${text}":\n${waits.join("\n")}`, { cause });
+    });
 }
 
 /** Creates, uses, changes, reverts and deletes secrets. */

@@ -19,9 +19,16 @@ export interface Fixture {
   readonly t: Deno.TestContext;
 }
 
-/** Pauses or resumes the cluster, whose rollouts do not watch a changed control plane. */
+/**
+ * Pauses or resumes the cluster, whose rollouts do not watch a changed control plane. They do not
+ * probe the pod network either, or the steps' wrong `clusterDNS` values would be rolled back.
+ */
 export function setPause({ state }: Ui, isPaused: boolean): Promise<void> {
-  const spec = { controlPlaneWatch: "0s", ...isPaused && { pause: {} } };
+  const spec = {
+    controlPlaneWatch: "0s",
+    skippedProbes: ["network"],
+    ...isPaused && { pause: {} },
+  };
   return putResource(state, ClusterMaintenance, { id: "one", spec });
 }
 
