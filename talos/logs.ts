@@ -37,8 +37,8 @@ const MAX_BYTES = 256 << 10;
 
 /** Talos has no service state for an exit, only this text. */
 const EXITED = /going to restart/;
-/** The end of that text if no process has run. */
-const START_ERROR = /going to restart[^:]*: ((?:failed to (?:create|start)|error starting) .*)/s;
+/** That text if no process has run. */
+const START_ERROR = /going to restart[^:]*: (?:failed to (?:create|start)|error starting) /;
 
 /** Creates the calls over a table of sessions. */
 export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
@@ -56,8 +56,7 @@ export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
     readLog: async (target, source, { signal }) => {
       if ("service" in source) {
         const event = (await readEvents(target, signal)).get(source.service)?.at(-1);
-        const error = START_ERROR.exec(event?.msg ?? "")?.[1];
-        if (error !== undefined) return [`Error: ${error}`];
+        if (event !== undefined && START_ERROR.test(event.msg)) return [event.msg];
       }
       const request = "service" in source ? { namespace: "system", id: source.service } : {
         namespace: "k8s.io",

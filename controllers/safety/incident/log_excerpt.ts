@@ -25,7 +25,7 @@ const KLOG_PREFIX = /^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] /;
 /** The last words of Go's flag parsers, klog, zap, logrus, a panic and a failed exec. */
 const FATAL =
   /^(?:Error: |flag provided but not defined|invalid (?:boolean )?value |panic: |exec |F\d{4} |containerd: )|"command failed"|"level":"(?:fatal|panic)"|level=fatal/;
-const ERROR = /^Error: |^E\d{4} |"err":"|"level":"error"|level=error|\bERROR\b/;
+const ERROR = /^Error running |^E\d{4} |"err":"|"level":"error"|level=error|\bERROR\b/;
 
 const SECRET_NAME = String
   .raw`(?:password|passwd|passphrase|secret|token|api[-_]?key|access[-_]?key)`;
@@ -85,7 +85,8 @@ function messageOf(line: string): string {
     error?: unknown;
   } | undefined;
   if (typeof failure?.error === "string") return failure.error;
-  const text = line.replace(KLOG_PREFIX, "").replace(/^Error: /, "");
+  const text = line.replace(KLOG_PREFIX, "")
+    .replace(/^Error(?: running .{1,200}?, going to restart[^:]*)?: /, "");
   const cause = parseJson(text.replace(/^"command failed" err=/, ""));
   return typeof cause === "string" ? cause : text;
 }

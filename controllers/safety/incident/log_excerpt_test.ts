@@ -40,6 +40,11 @@ Deno.test("the error line of each component is found, without its time and posit
   ];
   for (const [lines, error] of cases) strictEqual(excerpt(lines).errorLine, error);
   deepStrictEqual(excerpt(["Error: x", ...usage]).log, ["Error: x", ...usage.slice(0, 2)]);
+  const event =
+    "Error running Containerd(kubelet), going to restart forever: failed to create task";
+  for (const hasExited of [true, false]) {
+    deepStrictEqual(excerpt([event], hasExited).errorLine, "failed to create task");
+  }
   deepStrictEqual(excerpt(["Error: of an earlier run", "started"], false).errorLine, "");
 });
 
