@@ -86,14 +86,26 @@ function isUnlocked(machine: EmulatedMachine): boolean {
 async function inOutage(meanwhile: () => Promise<void>): Promise<void> {
   await systemClock.sleep(1_500 * random());
   const notified = receiver.accepted.length;
-  site.fillDisk();
-  await site.fillStore();
+  let recoveries: number | undefined;
+  // The server frees space by itself, which may end the outage before it is reported.
+  const keepFull = async (): Promise<true> => {
+    if (recoveries === countRecoveries()) return true;
+    recoveries = countRecoveries();
+    site.fillDisk();
+    await site.fillStore();
+    return true;
+  };
+  await keepFull();
   match(await site.write(150_000) ?? "", /no space is left|space quota/);
   match(await get("/readyz"), /^200 ok/);
-  await until("the problem is shown", () => isDiagnosed("StateNotWritable"));
+  await until(
+    "the problem is shown",
+    async () => await keepFull() && isDiagnosed("StateNotWritable"),
+  );
   await until(
     "the notification is sent",
-    () =>
+    async () =>
+      await keepFull() &&
       receiver.accepted.slice(notified).some(({ body }) => body.includes("cannot write its state")),
   );
   await meanwhile();
@@ -204,10 +216,14 @@ async function run(): Promise<void> {
       "a new machine is refused",
       async () => /"readOnly"} [1-9]/.test(await get("/metrics")),
     );
-    strictEqual(await findResource(state, Link, uuid), undefined);
+    const link = await findResource(state, Link, uuid);
     // A small write may still fit into the last pages, and a call may follow it.
-    if (countRecoveries() === recoveries) deepStrictEqual(changingCalls(), calls);
-    ok(server.logLines.length - logged < 100, "the log is not flooded");
+    if (countRecoveries() === recoveries) {
+      deepStrictEqual([link, changingCalls()], [undefined, calls]);
+    }
+    // A stopping server logs the audit events that it could not store.
+    const lines = server.logLines.slice(logged).filter((line) => !line.includes("event_type"));
+    ok(lines.length < 100, "the log is not flooded");
     if (kind === "etcd") await restartWithoutLease();
     site.free();
   });
