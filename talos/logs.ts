@@ -37,8 +37,8 @@ const MAX_BYTES = 256 << 10;
 
 /** Talos has no service state for an exit, only this text. */
 const EXITED = /going to restart/;
-/** That text if no process has run. */
-const START_ERROR = /going to restart[^:]*: (?:failed to (?:create|start)|error starting) /;
+/** That text has the process's exit status, unless Talos could not run the process. */
+const EXIT_STATUS = /\bexit (?:code|status) \d|\bsignal: /;
 
 /** Creates the calls over a table of sessions. */
 export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
@@ -55,8 +55,10 @@ export function logCalls(sessions: Pick<TalosSessions, "open">): LogCalls {
       ])),
     readLog: async (target, source, { signal }) => {
       if ("service" in source) {
-        const event = (await readEvents(target, signal)).get(source.service)?.at(-1);
-        if (event !== undefined && START_ERROR.test(event.msg)) return [event.msg];
+        // The log is still worth reading if this call fails, and an abort ends that call too.
+        const events = await readEvents(target, signal).catch(() => undefined);
+        const event = events?.get(source.service)?.at(-1)?.msg ?? "";
+        if (EXITED.test(event) && !EXIT_STATUS.test(event)) return [event];
       }
       const request = "service" in source ? { namespace: "system", id: source.service } : {
         namespace: "k8s.io",
