@@ -5,7 +5,8 @@
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname } from "node:path";
-import { freePort, startChild } from "../../lib/base/child.ts";
+import { startChild } from "../../lib/base/child.ts";
+import { reservePort } from "../../lib/base/port.ts";
 import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { normalizeKey } from "../../lib/rpc/stream/tls.ts";
 import type { Remote } from "./remote.ts";
@@ -144,7 +145,7 @@ export interface SshGitServer extends AsyncDisposable {
 
 /** Serves a repository with `sshd`, which runs only git's commands. */
 export async function serveSsh({ directory }: TestRepository): Promise<SshGitServer> {
-  const [cwd, port] = [dirname(directory), freePort()];
+  const [cwd, port] = [dirname(directory), await reservePort()];
   const keyFile = (name: string): string => `${cwd}/${name}`;
   if (Deno.uid() === 0) await Deno.mkdir("/run/sshd", { recursive: true });
   for (const name of ["user", "ed25519", "ecdsa"]) {

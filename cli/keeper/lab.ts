@@ -19,7 +19,7 @@ import { KeeperClient } from "../soulctl/client.ts";
 import { soulctlCommand } from "../soulctl/command.ts";
 import { writeCredentials } from "../soulctl/credentials.ts";
 import { usageError } from "../usage.ts";
-import { LabProcesses } from "./lab_stage.ts";
+import { LabKeeper, LabProcesses } from "./lab_stage.ts";
 
 const SIDS = ["web-1.lab.test", "web-2.lab.test", "web-3.lab.test"] as const;
 const SOURCES = {
@@ -176,11 +176,10 @@ or, without root, in an environment of
       await Deno.makeTempDir({ prefix: "keeper-lab-" }),
       (path) => Deno.remove(path, { recursive: true }),
     );
-    const stage = new LabProcesses(
-      folder,
-      stack.adopt(await startServices(folder), (each) => each.close()),
-      stack,
-    );
+    const services = stack.adopt(await startServices(folder), (each) => each.close());
+    const keeper = (kid: string) => LabKeeper.create(kid, folder, services);
+    const [first, second] = [await keeper("keeper-1"), await keeper("keeper-2")];
+    const stage = new LabProcesses(folder, services, stack, first, second);
     await Promise.race([stopped, runDemo(stage).then(() => once ? undefined : keepRunning(stage))]);
   } catch (error) {
     console.error(`batuta: ${formatError(error)}`);

@@ -8,7 +8,8 @@
  */
 
 import { join } from "node:path";
-import { freePort, startChild } from "../../lib/base/child.ts";
+import { startChild } from "../../lib/base/child.ts";
+import { reservePort } from "../../lib/base/port.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Services } from "../../lab/services/services.ts";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
@@ -19,12 +20,21 @@ import { ownArguments, ownEnvironment } from "../soul/agent_process.ts";
 const LEASE = "4s";
 
 export class LabKeeper {
-  readonly ports = { bootstrap_port: freePort(), event_stream_port: freePort() };
-  readonly url = `http://127.0.0.1:${freePort()}`;
   readonly config: string;
   readonly #document: object;
 
-  constructor(readonly kid: string, folder: string, services: Services) {
+  static async create(kid: string, folder: string, services: Services): Promise<LabKeeper> {
+    const ports = { bootstrap_port: await reservePort(), event_stream_port: await reservePort() };
+    return new LabKeeper(kid, ports, `http://127.0.0.1:${await reservePort()}`, folder, services);
+  }
+
+  private constructor(
+    readonly kid: string,
+    readonly ports: Readonly<Record<"bootstrap_port" | "event_stream_port", number>>,
+    readonly url: string,
+    folder: string,
+    services: Services,
+  ) {
     const at = (port: number) => ({ addr: `127.0.0.1:${port}` });
     const grpc = {
       bootstrap: at(this.ports.bootstrap_port),
@@ -47,17 +57,13 @@ export class LabKeeper {
 }
 
 export class LabProcesses {
-  readonly first: LabKeeper;
-  readonly second: LabKeeper;
-
   constructor(
     readonly folder: string,
     readonly services: Services,
     readonly stack: AsyncDisposableStack,
-  ) {
-    this.first = new LabKeeper("keeper-1", folder, services);
-    this.second = new LabKeeper("keeper-2", folder, services);
-  }
+    readonly first: LabKeeper,
+    readonly second: LabKeeper,
+  ) {}
 
   /** Runs a subcommand, waits for it to exit and returns its output. */
   async run(args: readonly string[], env: Record<string, string> = {}): Promise<string> {

@@ -7,7 +7,7 @@
  */
 
 import { join } from "node:path";
-import { freePort } from "../../lib/base/child.ts";
+import { reservePort } from "../../lib/base/port.ts";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
 import type { DistributionId } from "../../lib/lang/distribution.ts";
 
@@ -84,7 +84,7 @@ export async function prepareLab(
   if (!isThrowAway) await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   if (state !== "memory") Deno.env.set(KEY_VARIABLE, await stateKey(directory));
   const { provision, tunnel, factory, proxy, workloads } = isThrowAway
-    ? freePorts()
+    ? await freePorts()
     : await loadOrCreatePorts(directory);
   // JSON is valid YAML, and it escapes any special characters in paths.
   const document = JSON.stringify({
@@ -164,13 +164,13 @@ interface LabPorts {
   readonly workloads: number;
 }
 
-function freePorts(): LabPorts {
+async function freePorts(): Promise<LabPorts> {
   return {
-    provision: freePort(),
+    provision: await reservePort(),
     tunnel: freeUdpPort(),
-    factory: freePort(),
-    proxy: freePort(),
-    workloads: freePort(),
+    factory: await reservePort(),
+    proxy: await reservePort(),
+    workloads: await reservePort(),
   };
 }
 
@@ -180,7 +180,7 @@ async function loadOrCreatePorts(directory: string): Promise<LabPorts> {
     Deno.readTextFile(path).then(JSON.parse),
   );
   // A file from an older release lacks some ports, so free ports fill the gaps.
-  const ports: LabPorts = { ...freePorts(), ...kept };
+  const ports: LabPorts = { ...await freePorts(), ...kept };
   if (kept !== undefined && !(isPort(kept.provision) && isPort(kept.tunnel))) {
     throw new CodedError(
       "invalidArgument",

@@ -44,14 +44,6 @@ const LINE_LIMIT = 4096;
 /** The number of output lines that are reported when the program exits. */
 const TAIL_LINES = 3;
 
-/** Returns a loopback port that is currently free. */
-export function freePort(): number {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const { port } = listener.addr;
-  listener.close();
-  return port;
-}
-
 export interface ChildOptions {
   /** Receives each line that the program writes to standard error. */
   readonly onLine?: ((line: string) => void) | undefined;

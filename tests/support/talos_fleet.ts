@@ -12,7 +12,6 @@ import { hardwareOf } from "../../lab/hardware.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
-import { freeTcpPort } from "./ports.ts";
 import { type Secured, startSecured } from "./secured_server.ts";
 import { endChild } from "./child_process.ts";
 import { createCluster, DEADLINE_MS, isReady, untilInventoried } from "./emulated_cluster.ts";
@@ -38,23 +37,12 @@ export async function startFleet(): Promise<Fleet> {
   cleanup.defer(() => Deno.remove(home, { recursive: true }));
   const factory = cleanup.adopt(await startImageFactory(), (factory) => factory.close());
   const lab = JSON.parse(document);
-  // Until the server listens, a parallel test may take the ephemeral ports that the lab has chosen.
-  const [provision, workloads] = [freeTcpPort(), freeTcpPort()];
   const server = cleanup.use(
     await startSecured({
       ...lab,
-      machineApiAdvertisedUrl: `grpc://127.0.0.1:${provision}`,
-      workloadProxy: {
-        domain: `apps.localhost:${workloads}`,
-        bindAddress: `127.0.0.1:${workloads}`,
-      },
       api: { bindAddress: "127.0.0.1:0" },
       auth: { enabled: true, breakGlass: true },
-      siderolink: {
-        ...lab.siderolink,
-        bindAddress: `127.0.0.1:${provision}`,
-        initialJoinToken: JOIN_TOKEN,
-      },
+      siderolink: { ...lab.siderolink, initialJoinToken: JOIN_TOKEN },
       imageFactory: { baseUrl: factory.url, pxeBaseUrl: factory.url },
     }),
   );

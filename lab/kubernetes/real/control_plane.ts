@@ -8,7 +8,8 @@
  */
 
 import { join } from "node:path";
-import { freePort, startChild } from "../../../lib/base/child.ts";
+import { startChild } from "../../../lib/base/child.ts";
+import { reservePort } from "../../../lib/base/port.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { Logger } from "../../../lib/base/log.ts";
@@ -73,7 +74,7 @@ export async function startControlPlane(
   const kubelet = realNodeSockets
     ? undefined
     : cleanup.use(serveKubeletApi({ authority, certificate, containers, nodes }));
-  const port = freePort();
+  const port = await reservePort();
   const admin = await writeCredentials(directory, machine, port);
   const flags: Partial<Record<string, string[]>> = realNodeSockets
     ? await flagsForNodes(directory, realNodeSockets)

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { freePort, startChild } from "../../../base/child.ts";
+import { startChild } from "../../../base/child.ts";
+import { reservePort } from "../../../base/port.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { createEtcdClient } from "./client.ts";
 
@@ -57,12 +58,12 @@ const POLL_MS = 50;
  * the data directory cannot be created, `cancelled` if the signal aborts.
  */
 export async function startEtcd(options: EtcdChildOptions): Promise<EtcdChild> {
-  const { dataDirectory, port = freePort() } = options;
+  const { dataDirectory, port = await reservePort() } = options;
   await makeDirectory(dataDirectory);
   const endpoint = `http://127.0.0.1:${port}`;
   const { pid, tail, ended, close } = startChild(
     options.binary ?? "etcd",
-    argumentsOf(dataDirectory, endpoint),
+    await argumentsOf(dataDirectory, endpoint),
     { onLine: options.onLine },
   );
   try {
@@ -91,9 +92,9 @@ async function makeDirectory(path: string): Promise<void> {
   }
 }
 
-function argumentsOf(dataDirectory: string, endpoint: string): string[] {
+async function argumentsOf(dataDirectory: string, endpoint: string): Promise<string[]> {
   // A single member has no peers, but etcd still requires a peer address.
-  const peer = `http://127.0.0.1:${freePort()}`;
+  const peer = `http://127.0.0.1:${await reservePort()}`;
   return [
     `--data-dir=${dataDirectory}`,
     `--listen-client-urls=${endpoint}`,

@@ -3,7 +3,8 @@
 /** An etcd cluster on loopback, for tests. @module */
 
 import { ok } from "node:assert/strict";
-import { freePort, startChild } from "../../../base/child.ts";
+import { startChild } from "../../../base/child.ts";
+import { reservePort } from "../../../base/port.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { createEtcdClient } from "./client.ts";
 
@@ -27,8 +28,11 @@ export async function startEtcdCluster(size: number, ...flags: string[]) {
   await using cleanup = new AsyncDisposableStack();
   const directory = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(directory, { recursive: true }));
-  const url = (): string => `http://127.0.0.1:${freePort()}`;
-  const urls = Array.from({ length: size }, () => ({ endpoint: url(), peer: url() }));
+  const url = async (): Promise<string> => `http://127.0.0.1:${await reservePort()}`;
+  const urls = await Array.fromAsync(
+    { length: size },
+    async () => ({ endpoint: await url(), peer: await url() }),
+  );
   const members = urls.map(({ endpoint, peer }, index) => {
     const pidFile = `${directory}/${index}.pid`;
     const start = () =>
