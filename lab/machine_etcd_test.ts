@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { type Clock, systemClock } from "../lib/base/clock.ts";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
 import { createClient } from "../lib/rpc/client.ts";
+import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 import { type TestControlPlane, withControlPlanes } from "./testing_control_plane.ts";
 import { encode } from "./testing_machine.ts";
 
@@ -33,6 +35,34 @@ Deno.test("without discovery and Kubernetes, only a local query reaches etcd", (
     const api = await first.api();
     await assert.rejects(api.etcdMemberList({}, BRIEFLY), HANGS);
     assert.equal((await api.etcdMemberList({ queryLocal: true })).messages[0]?.members.length, 1);
+  });
+});
+
+Deno.test("an API server hangs after its member has left etcd", () => {
+  let isFrozen = false;
+  const clock: Clock = {
+    ...systemClock,
+    sleep: (ms, signal) => systemClock.sleep(isFrozen ? 3_600_000 : ms, signal),
+  };
+  return withControlPlanes({ count: 2, clock }, async ({ first, cluster, world, until }) => {
+    const { machine, dial, api } = first;
+    await until(() => world.apiServers.size === 2);
+    const credentials = await cluster.kubernetesCredentials();
+    const open = await wrapTlsClient(await dial(6443), {
+      ...credentials,
+      verifyAddress: machine.view().address,
+      alpn: ["http/1.1"],
+    });
+    // Otherwise the kubelet would soon remove the pod.
+    isFrozen = true;
+    await (await api()).etcdLeaveCluster({});
+    await until(() => !world.apiServers.has(machine.uuid));
+    (await dial(6443)).close();
+    await open.write(encode("GET /api/v1/nodes HTTP/1.1\r\nhost: kubernetes\r\n\r\n"));
+    const reply = open.read(new Uint8Array(1)).catch(() => null);
+    assert.equal(await Promise.race([reply, systemClock.sleep(BRIEFLY.timeoutMs)]), undefined);
+    open.close();
+    await reply;
   });
 });
 

@@ -9,6 +9,7 @@ import {
   MachineService,
 } from "../proto/gen/talos/machine_pb.ts";
 import { type Channel, type Client, createClient } from "../lib/rpc/client.ts";
+import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 import { applyPatches } from "../talos/config/patch/patch.ts";
 import type { EmulatedMachine } from "./machine.ts";
 import type { MachineOptions } from "./machine_options.ts";
@@ -23,6 +24,8 @@ export interface TestControlPlane {
   /** Opens a new connection to the machine's current boot. */
   connect(role?: string): Promise<Channel>;
   api(): Promise<Client<typeof MachineService>>;
+  /** Opens a TCP connection through the tunnel. */
+  dial(port: number): Promise<ByteStream>;
   /** Applies the cluster's configuration with these patches. */
   apply(...patches: object[]): Promise<void>;
   /** The YAML specs of a resource type, by ID. */
@@ -71,6 +74,7 @@ export async function withControlPlanes(
         machine,
         connect,
         api,
+        dial: (port) => server.dial(machine.view().address, port),
         apply: async (...more) =>
           void await (await api()).applyConfiguration({ data: configWith(more), mode: Mode.AUTO }),
         list: async (namespace, type) => {

@@ -75,6 +75,9 @@ async function serveCluster(
   await using _own = await listen(boot, cluster, serveReal, network);
   cluster.apiServers.set(uuid, trust);
   cluster.changed.fire();
+  const withdraw = (): void => {
+    if (cluster.apiServers.delete(uuid)) cluster.changed.fire();
+  };
   try {
     // A directly reachable API server keeps running while the tunnel comes and goes.
     while (!isOver()) {
@@ -83,11 +86,35 @@ async function serveCluster(
         ? undefined
         : await listen(boot, cluster, serveReal, tunnel.net);
       await wait(() => isOver() || boot.tunnel !== tunnel);
+      if (!hangs(boot)) continue;
+      withdraw();
+      await wait(() => !hangs(boot) || boot.tunnel !== tunnel);
     }
   } finally {
-    cluster.apiServers.delete(uuid);
-    cluster.changed.fire();
+    withdraw();
   }
+}
+
+/** After leaving etcd, an API server keeps its connections open, unanswered, until its pod is gone. */
+function hangs({ core, kubernetes }: Boot): boolean {
+  return core.disk.etcdMemberId === undefined &&
+    kubernetes.pods.get("kube-apiserver")?.isServing === true;
+}
+
+/** Discards the bytes of both directions while the API server hangs. */
+function discardWhileHanging(boot: Boot, stream: ByteStream): ByteStream {
+  return {
+    async read(buffer) {
+      for (;;) {
+        const count = await stream.read(buffer);
+        if (count === null || !hangs(boot)) return count;
+      }
+    },
+    ...stream.whenReadable && { whenReadable: stream.whenReadable.bind(stream) },
+    write: (data) => hangs(boot) ? Promise.resolve(data.length) : stream.write(data),
+    closeWrite: () => stream.closeWrite(),
+    close: () => stream.close(),
+  };
 }
 
 async function listen(
@@ -101,7 +128,8 @@ async function listen(
   const listener = await network.listen(port);
   const open = new Set<ByteStream>();
   const serving = (async () => {
-    for await (const { stream } of listener) {
+    for await (const incoming of listener) {
+      const stream = discardWhileHanging(boot, incoming.stream);
       if (blocksServer(boot, network, port)) {
         stream.close();
         continue;
