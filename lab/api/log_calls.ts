@@ -68,7 +68,7 @@ export function logHandlers(boot: Boot): Partial<Handlers<typeof MachineService>
       const events = read({ list: history, changed }, tail, true, signal);
       boot.followers++;
       try {
-        // Clients wait for this empty event before they start an operation.
+        // Clients wait for this empty event before they read any other.
         yield {};
         for await (const { id, actorId, data } of events) {
           if (data === undefined || ![actorId, ""].includes(request.withActorId)) continue;

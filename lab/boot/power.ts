@@ -7,6 +7,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import {
   type ResetRequest,
   ResetRequest_WipeMode as WipeMode,
+  TaskEvent_Action,
   TaskEventSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
 import { type Boot, type BootEnd, clusterIdOf, endBoot, inPhase, inSequence } from "./boot.ts";
@@ -21,6 +22,7 @@ import {
 } from "../disk.ts";
 import { leaveEtcd } from "../etcd/member.ts";
 import { setStage } from "./status.ts";
+import { pause } from "./timing.ts";
 import { hasVolumes } from "../resources/volumes.ts";
 import { hasFullMaintenanceApi } from "../versions.ts";
 import { countCall } from "../machine_core.ts";
@@ -167,16 +169,17 @@ export function checkReady(boot: Boot): void {
 function startShutdown(boot: Boot, { sequence, stage, how, prepare, actorId }: ShutdownPlan): void {
   checkReady(boot);
   boot.busyWith = sequence;
-  const stopMs = Math.max(boot.core.pace.stopMs, boot.followers > 0 ? FOLLOWED_STOP_MS : 0);
   setStage(boot, stage);
   const run = inSequence(boot, sequence, async () => {
     await prepare?.();
+    await inPhase(boot, "stopEverything", boot.core.pace.stopMs);
+    // talosctl waits for this event, and its subscription may arrive after its request.
     boot.events.push(
       TaskEventSchema,
-      create(TaskEventSchema, { task: "stopAllServices" }),
+      create(TaskEventSchema, { task: "stopAllServices", action: TaskEvent_Action.STOP }),
       actorId,
     );
-    await inPhase(boot, "stopEverything", stopMs);
+    if (boot.followers > 0) await pause(boot, FOLLOWED_STOP_MS);
   }, actorId);
   // A failed sequence ends in a reboot. After a power loss, `endBoot` has no effect.
   run.then(() => endBoot(boot, how), () => endBoot(boot, "reboot"));

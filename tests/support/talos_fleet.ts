@@ -47,7 +47,12 @@ export async function startFleet(): Promise<Fleet> {
     }),
   );
   await Deno.writeTextFile(`${home}/ca.pem`, server.caPem ?? "");
-  const options = { world: createWorld(Date.now), kernelArgs: kernelArgs(server.provisionPort) };
+  const options = {
+    world: createWorld(Date.now),
+    kernelArgs: kernelArgs(server.provisionPort),
+    // Clients must be able to see a shutdown on a busy host too.
+    pace: { stopMs: 2_500 },
+  };
   let count = 0;
   const start = () =>
     cleanup.adopt(
