@@ -66,11 +66,13 @@ export function compareRunning(
   const visible = redacted === ""
     ? ["a document that this server cannot read"]
     : differences(loadConfig(applied), loadConfig(redacted));
-  const hidden = listChangedSecrets({ status, appliedSha256, data }, running, redacted);
+  const isDesired = createHash("sha256").update(data).digest("hex") === appliedSha256;
+  // An adoption and older servers record no hashes.
+  const recorded = status.secretHashesSha256 === appliedSha256 ? status.secretHashes : {};
+  const hidden = listChangedSecrets(isDesired ? secretHashesOf(data) : recorded, running, redacted);
   const settings = [...new Set([...visible, ...hidden])];
   // The texts may name different versions of a secret that have the same value.
-  const isEqual = createHash("sha256").update(data).digest("hex") === appliedSha256 &&
-    isSameConfig(running, new TextDecoder().decode(data));
+  const isEqual = isDesired && isSameConfig(running, new TextDecoder().decode(data));
   if (settings.length === 0 || isEqual) {
     return {
       drift: undefined,
@@ -96,17 +98,10 @@ export function compareRunning(
 }
 
 function listChangedSecrets(
-  { status, appliedSha256, data }: { status: Status; appliedSha256: string; data: Uint8Array },
+  known: Readonly<Record<string, string>>,
   running: string,
   redacted: string,
 ): string[] {
-  // An adoption and older servers record no hashes.
-  const isDesired = createHash("sha256").update(data).digest("hex") === appliedSha256;
-  const known = isDesired
-    ? secretHashesOf(data)
-    : status.secretHashesSha256 === appliedSha256
-    ? status.secretHashes
-    : {};
   return Object.entries(hashSecrets(running, readSettings(redacted)))
     .filter(([id, hash]) => (known[id] ?? hash) !== hash && !JOIN_DOCUMENTS.test(id))
     .map(([id]) => id);
