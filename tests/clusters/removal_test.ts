@@ -240,7 +240,11 @@ fullTest(
       await removeNode(state, worker);
       await within(DEADLINE_MS, "its node is cordoned", isCordoned);
       await untilItWaits(state, worker, /health check "data".*wipes the machine with its data/);
-      match((await ctl(server, "explain", "machine", worker.uuid))[1], /machine wipe \S+ --cancel/);
+      await within(
+        DEADLINE_MS,
+        "explain names the command that cancels",
+        async () => /machine wipe \S+ --cancel/.test(await run("explain", "machine", worker.uuid)),
+      );
       await run(...cancel);
       await within(DEADLINE_MS, "it is back", async () => !isCordoned() && await isReady(state));
       deepStrictEqual([worker.bootId, worker.config], [bootId, config]);

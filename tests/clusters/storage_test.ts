@@ -156,7 +156,12 @@ async function drainsInOrder(site: StorageSite): Promise<void> {
   await run(site, `machine drain ${worker.uuid} --no-wait`);
   await untilReason(site, worker, /still attached to the node: pv-web/);
   deepStrictEqual(await podsOn(site, worker), ["osd-a"]);
-  match(await run(site, `explain machine ${worker.uuid}`), /still attached to the node: pv-web/);
+  // During each retry of the drain, `explain` reports the request instead.
+  await until(
+    "explain names the volume",
+    async () =>
+      /still attached to the node: pv-web/.test(await run(site, `explain machine ${worker.uuid}`)),
+  );
   await kube(attachment, undefined, "DELETE");
   match(await run(site, `machine drain ${worker.uuid}`), /is drained/);
   deepStrictEqual([await podsOn(site, worker), await listCordoned(site)], [[], [
