@@ -53,6 +53,8 @@ cleanup.defer(() => Deno.remove(cwd, { recursive: true }));
 const factory = cleanup.use(await startImageFactory());
 const server = cleanup.use(
   await startSecured({
+    // Some requests make the server create its CA, by default under /var/lib/batuta.
+    api: { bindAddress: "127.0.0.1:0", tls: { enabled: false }, directory: join(cwd, "api") },
     imageFactory: { baseUrl: factory.url, pxeBaseUrl: factory.url },
   }),
 );
