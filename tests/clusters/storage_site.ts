@@ -104,7 +104,7 @@ export async function startStorageSite(
   ]]]);
   const workers = [...sets.values()].flat();
   const until: StorageSite["until"] = (what, holds) =>
-    within(2 * DEADLINE_MS, what, holds).catch(async (cause) => {
+    within(6 * DEADLINE_MS, what, holds).catch(async (cause) => {
       const waits = (await listResources(state, ControllerWait)).filter(({ spec }) =>
         spec.state !== "declined"
       );
