@@ -26,6 +26,7 @@ import {
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -141,6 +142,10 @@ async function gatherSlotFacts(
   const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
   const etcd = await findEtcdPeers(set, inputs, reader);
   const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
+  const rebooting = new Set(
+    inputs.disruptions?.spec.grants.filter(({ purpose }) => purpose === DisruptionPurpose.REBOOT)
+      .map(({ machine }) => machine),
+  );
   const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
   const rebootFree = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
   const nodes = new Map(inputs.nodes.map(({ metadata }) => [metadata.id, metadata]));
@@ -160,6 +165,7 @@ async function gatherSlotFacts(
       isBroken: broken.has(member.id),
       isNew: !wereReady.has(member.id),
       isWaiting: waiting.has(member.id),
+      isRebooting: rebooting.has(member.id),
       goesFirst: rebootFree.has(member.id),
     }));
   return {

@@ -31,6 +31,7 @@ import {
   queueOf,
   RECENT,
   type Regression,
+  returningMachines,
   type SlotFacts,
   type SlotMember,
 } from "./slot_queue.ts";
@@ -139,6 +140,11 @@ function grant(facts: SlotFacts): SlotPlan {
   if (restarting !== undefined) return waitForBaseline(restarting, facts);
   if (dependents.length > 0) {
     return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
+  }
+  // An unhealthy machine does not wait, because its change may be the fix.
+  const returning = returningMachines(facts);
+  if (returning.length > 0 && baselines?.get(first.id)?.length === 0) {
+    return waitFor(RolloutReason.WaitingForRolloutSlot(returning), facts);
   }
   const isReady = first.slotRequest === SlotRequest.HEALTHY &&
     !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>

@@ -265,3 +265,20 @@ Deno.test("planSlots() reports a component that may be restarting as progress", 
   strictEqual(severityOf({ ...lastApiServer, unsettled: ["a"] }), "progress");
   strictEqual(severityOf(lastApiServer), "blocked");
 });
+
+Deno.test("a healthy control plane waits for one that returns from a requested reboot", () => {
+  const starting: Finding[] = [{ check: "kube-scheduler", message: "it is starting" }];
+  const plan = (a: readonly Finding[], b: readonly Finding[], state: Partial<SlotMember> = {}) =>
+    planned({
+      etcd: ETCD,
+      members: [member("a", WANTS), member("b", { isRebooting: true, ...state }), member("c")],
+      baselines: new Map([["a", a], ["b", b], ["c", []]]),
+    });
+  deepStrictEqual(plan([], starting).holders, []);
+  match(plan([], starting).reason ?? "", /b must finish first/);
+  deepStrictEqual(plan([], []).holders, ["a"]);
+  deepStrictEqual(plan([], starting, { isRebooting: false }).holders, ["a"]);
+  // Either change may be a fix.
+  deepStrictEqual(plan(starting, starting).holders, ["a"]);
+  deepStrictEqual(plan([], starting, WANTS).holders, ["b"]);
+});

@@ -36,6 +36,8 @@ export interface SlotMember extends WaveMember {
   readonly isNew?: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
+  /** It has a grant for a requested reboot, which takes no slot. */
+  readonly isRebooting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
   /** In a set with a canary: the newest version that the machine may have received. */
@@ -95,13 +97,14 @@ export interface SlotFacts {
 export function queueOf(facts: SlotFacts): SlotMember[] {
   const holders = new Set(facts.current.slots.map(({ machine }) => machine));
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
+  const returning = returningMachines(facts);
   const rankOf = ({ id, slotRequest, goesFirst }: SlotMember): number => {
     const findings = facts.baselines?.get(id) ?? [];
     return [
       regressed.has(id),
       findings.some(({ check }) => check === "etcd"),
       findings.some(({ check }) => check === "kube-apiserver-readyz"),
-      slotRequest === SlotRequest.UNHEALTHY,
+      slotRequest === SlotRequest.UNHEALTHY || returning.includes(id),
       goesFirst,
       true,
     ].indexOf(true);
@@ -111,6 +114,13 @@ export function queueOf(facts: SlotFacts): SlotMember[] {
   )
     .map((member) => ({ member, rank: rankOf(member) }))
     .sort((a, b) => a.rank - b.rank).map(({ member }) => member);
+}
+
+/** The control planes that are not healthy yet after a requested reboot. */
+export function returningMachines({ members, baselines, etcd }: SlotFacts): string[] {
+  if (etcd === undefined) return [];
+  return members.filter(({ id, isRebooting }) => isRebooting && baselines?.get(id)?.length)
+    .map(({ id }) => id);
 }
 
 /** The machines that count against the limit. */
