@@ -17,6 +17,7 @@ import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -141,10 +142,10 @@ function grant(facts: SlotFacts): SlotPlan {
   if (dependents.length > 0) {
     return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
   }
-  // An unhealthy machine does not wait, because its change may be the fix.
-  const returning = returningMachines(facts);
-  if (returning.length > 0 && baselines?.get(first.id)?.length === 0) {
-    return waitFor(RolloutReason.WaitingForRolloutSlot(returning), facts);
+  const returning = returningMachines(facts).find((id) => id !== first.id);
+  if (returning !== undefined && !isKnownUnhealthy(first, facts)) {
+    const detail = `${returning} is not healthy yet after its requested reboot`;
+    return waitFor(DisruptionReason.RebootInProgress(detail), facts);
   }
   const isReady = first.slotRequest === SlotRequest.HEALTHY &&
     !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>
@@ -159,6 +160,12 @@ function grant(facts: SlotFacts): SlotPlan {
     ),
     retryAfterMs: ASK_AGAIN_MS,
   };
+}
+
+/** The change of such a machine may be its fix. A failed call proves nothing. */
+function isKnownUnhealthy({ id, purpose }: SlotMember, { baselines }: SlotFacts): boolean {
+  return purpose === "repair" ||
+    (baselines?.get(id) ?? []).some(({ isInconclusive }) => !isInconclusive);
 }
 
 function waitForBaseline(id: string, facts: SlotFacts): SlotPlan {

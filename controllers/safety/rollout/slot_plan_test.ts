@@ -275,7 +275,10 @@ Deno.test("a healthy control plane waits for one that returns from a requested r
       baselines: new Map([["a", a], ["b", b], ["c", []]]),
     });
   deepStrictEqual(plan([], starting).holders, []);
-  match(plan([], starting).reason ?? "", /b must finish first/);
+  match(plan([], starting).reason ?? "", /b is not healthy yet after its requested reboot/);
+  const unknown: Finding[] = [{ check: "node", message: "timeout", isInconclusive: true }];
+  deepStrictEqual(plan(unknown, starting).holders, []);
+  deepStrictEqual(plan([], unknown, WANTS).holders, ["b"]);
   deepStrictEqual(plan([], []).holders, ["a"]);
   deepStrictEqual(plan([], starting, { isRebooting: false }).holders, ["a"]);
   // Either change may be a fix.
