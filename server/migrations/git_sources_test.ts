@@ -21,8 +21,8 @@ Deno.test("a git source keeps its account, credentials, host key and inventory",
     await createResource(state, Old, "fleet", {
       spec: {
         settings: { url: "https://git.test/a", account: "ci", intervalSeconds: 90 },
-        credentials: { username: "bot", password: "zq9-token" },
-        webhookSecret: "zq9-hook",
+        credentials: { username: "bot", password: "zq9wk4-token" },
+        webhookSecret: "zq9wk4-hook",
         userId: "7",
         suspended: true,
       },
@@ -30,7 +30,7 @@ Deno.test("a git source keeps its account, credentials, host key and inventory",
     await createResource(state, Old, long, {
       spec: {
         settings: { url: "git@git.test:a", account: "anonymous", hostKeys: ["SHA256:k"] },
-        credentials: { sshPrivateKey: "zq9-key" },
+        credentials: { sshPrivateKey: "zq9wk4-key" },
       },
     });
     await createResource(state, GitSourceStatus, "fleet", {
@@ -43,7 +43,7 @@ Deno.test("a git source keeps its account, credentials, host key and inventory",
     [https, ssh].flatMap(credentialIdsOf).map((id) =>
       peekResource(state, ConfigSecret, id)?.spec.value
     ),
-    ["zq9-token", "zq9-hook", "zq9-key"],
+    ["zq9wk4-token", "zq9wk4-hook", "zq9wk4-key"],
   );
   deepStrictEqual([
     https.account,
@@ -54,7 +54,7 @@ Deno.test("a git source keeps its account, credentials, host key and inventory",
   ], ["ci", "7", "bot", "90s", true]);
   deepStrictEqual([ssh.account, ssh.runAs?.name, ssh.hostKeys], ["", "anonymous", ["SHA256:k"]]);
   for (const { protoSpec } of state.snapshot(GitSource)) {
-    doesNotMatch(new TextDecoder().decode(protoSpec), /zq9/);
+    doesNotMatch(new TextDecoder().decode(protoSpec), /zq9wk4/);
   }
   const status = peekResource(state, GitSourceStatus, "fleet");
   deepStrictEqual([status?.metadata.owner, status?.spec.inventory[0]?.commit], [

@@ -41,7 +41,12 @@ async function seeder(cleanup: AsyncDisposableStack) {
 Deno.test("seedSite() adds a revision only when the settings change", async () => {
   await using cleanup = new AsyncDisposableStack();
   const { state, seed } = await seeder(cleanup);
-  const proxy = { url: "http://proxy:3128", username: "a", password: "zq9", noProxy: ["A, .b;"] };
+  const proxy = {
+    url: "http://proxy:3128",
+    username: "a",
+    password: "zq9wk4",
+    noProxy: ["A, .b;"],
+  };
   const builtIn = { registry: { enabled: true, offline: true }, ntp: { enabled: true } };
   const revisions = [];
   for (
@@ -57,7 +62,7 @@ Deno.test("seedSite() adds a revision only when the settings change", async () =
   deepStrictEqual(revisions, ["", "1", "1", "2", "3", "4"]);
   const all = listResources(state, SiteRevision).map(({ spec }) => spec);
   deepStrictEqual(all.map(({ proxy }) => proxy?.passwordRevision), ["1", "1", "3", undefined]);
-  doesNotMatch(JSON.stringify(all), /zq9/);
+  doesNotMatch(JSON.stringify(all), /zq9wk4/);
   deepStrictEqual(all[0]?.proxy?.noProxy, ["batuta.example.org", "a", ".b"]);
   deepStrictEqual(all[1]?.timeServers, ["batuta.example.org"]);
   const { registry, endpoints, skipFallback } = all[1]?.mirrors[0] ?? {};
@@ -72,7 +77,7 @@ Deno.test("a provider's join configuration has the site's CA, and no key from it
   await using cleanup = new AsyncDisposableStack();
   const { state, seed, file } = await seeder(cleanup);
   const ca = await exampleCa();
-  const key = "-----BEGIN PRIVATE KEY-----\nzq9\n-----END PRIVATE KEY-----\n";
+  const key = "-----BEGIN PRIVATE KEY-----\nzq9wk4\n-----END PRIVATE KEY-----\n";
   await Deno.writeTextFile(file, `\ufeff# Site\n${ca}${key}${ca}`.replaceAll("\n", "\r\n"));
   strictEqual(readCaBundle(file), ca);
   await seed({ site: { caBundle: file, timeServers: ["ntp"] }, infraProviders: [{ id: "vm" }] });
@@ -119,10 +124,13 @@ Deno.test("a Talos of unknown version gets the CA bundle, and no newer document"
 
 Deno.test("the sections site and netboot refuse mistakes, and show no password", () => {
   const cases: readonly (readonly [object, RegExp])[] = [
-    [{ site: { proxy: { url: "http://a:zq9@proxy" } } }, /put credentials in site.proxy.username/],
-    [{ site: { proxy: { url: "a:zq9@proxy" } } }, /site.proxy.url/],
+    [
+      { site: { proxy: { url: "http://a:zq9wk4@proxy" } } },
+      /put credentials in site.proxy.username/,
+    ],
+    [{ site: { proxy: { url: "a:zq9wk4@proxy" } } }, /site.proxy.url/],
     [{ site: { proxy: { username: "a" } } }, /site.proxy.url is required/],
-    [{ site: { proxy: { url: "http://p", password: "zq9" } } }, /username is required/],
+    [{ site: { proxy: { url: "http://p", password: "zq9wk4" } } }, /username is required/],
     [{ site: { timeServers: ["ntp:123"] } }, /without a port/],
     [{ site: { registryMirrors: [{ registry: "https://a" }] } }, /without a scheme[^]*one URL/],
     [{ netboot: { enabled: true } }, /allowedNetworks is required[^]*talosVersion is required/],
@@ -130,6 +138,9 @@ Deno.test("the sections site and netboot refuse mistakes, and show no password",
     [{ netboot: { kernelArgs: ["a\nshell"] } }, /kernel argument/],
   ];
   for (const [more, expected] of cases) {
-    throws(() => configOf(more), ({ message }) => expected.test(message) && !/zq9/.test(message));
+    throws(
+      () => configOf(more),
+      ({ message }) => expected.test(message) && !/zq9wk4/.test(message),
+    );
   }
 });

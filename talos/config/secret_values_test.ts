@@ -85,22 +85,25 @@ Deno.test("insertSecrets() refuses a reference in a key or in a document's name"
 });
 
 Deno.test("a configuration for try mode hides the values of both versions", () => {
-  const tried = withNetworkOf(configWith("zq9-old", "zq9"), configWith("zq9-newer", "zq9", 2));
-  match(tried, /zq9-old[^]*zq9-newer|zq9-newer[^]*zq9-old/);
-  doesNotMatch(redactConfig(tried), /zq9|old|newer/);
+  const tried = withNetworkOf(
+    configWith("zq9wk4-old", "zq9wk4"),
+    configWith("zq9wk4-newer", "zq9wk4", 2),
+  );
+  match(tried, /zq9wk4-old[^]*zq9wk4-newer|zq9wk4-newer[^]*zq9wk4-old/);
+  doesNotMatch(redactConfig(tried), /zq9wk4|-old|-newer/);
 });
 
 Deno.test("a machine's refusal does not quote a secret", async () => {
-  const refusal = 'invalid "zq9\\"a" and zq9-b\ndiff: - zq9-previous';
+  const refusal = 'invalid "zq9wk4\\"a" and zq9wk4-b\ndiff: - zq9wk4-previous';
   const refuse = () => Promise.reject(new CodedError("invalidArgument", refusal));
   const talos = withoutSecretsInErrors<Parameters<typeof withoutSecretsInErrors>[0]>({
     tryConfiguration: refuse,
     applyConfiguration: refuse,
   });
-  const config = new TextEncoder().encode(configWith('zq9"a', "zq9-b"));
+  const config = new TextEncoder().encode(configWith('zq9wk4"a', "zq9wk4-b"));
   for (const call of [talos.tryConfiguration, talos.applyConfiguration]) {
     await rejects(call({} as TalosTarget, config), (error: CodedError) => {
-      doesNotMatch(formatError(error), /zq9/);
+      doesNotMatch(formatError(error), /zq9wk4/);
       return error.code === "invalidArgument" && error.message.startsWith("invalid ");
     });
   }

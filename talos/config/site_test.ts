@@ -39,8 +39,8 @@ Deno.test("withSite() uses only the documents and fields that a contract knows",
     assertValid(config, `${version}.0`);
     strictEqual(kindsOf(config), kinds, version);
     match(config, /BEGIN CERTIFICATE/);
-    match(config, /https_proxy: http:\/\/site%40corp:zq9%40secret@proxy.example.org:3128\n/);
-    doesNotMatch(redactConfig(config), /zq9/);
+    match(config, /https_proxy: http:\/\/site%40corp:zq9wk4%40secret@proxy.example.org:3128\n/);
+    doesNotMatch(redactConfig(config), /zq9wk4/);
     match(config, /harbor\.example[^]*ntp\.example|ntp\.example[^]*harbor\.example/);
   }
 });
@@ -93,8 +93,8 @@ Deno.test("withServerDocuments() replaces the server's documents and keeps all o
   const own = "{apiVersion: v1alpha1, kind: TimeSyncConfig, ntp: {servers: [own.test]}}";
   const first = withServerDocuments(own, documents, SITE_SECRETS);
   assertValid(first, "v1.13.0");
-  match(first, /own\.test[^]*zq9/);
-  doesNotMatch(redactConfig(first), /zq9|ntp\.example/);
+  match(first, /own\.test[^]*zq9wk4/);
+  doesNotMatch(redactConfig(first), /zq9wk4|ntp\.example/);
   strictEqual(withServerDocuments(first, documents, SITE_SECRETS), first);
   const rest = siteDocuments(withoutPassword({ ...SITE, mirrors: [] }), parseContract("v1.13"));
   strictEqual(kindsOf(withServerDocuments(first, rest)), "TimeSync TrustedRoots");

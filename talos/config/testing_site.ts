@@ -11,7 +11,7 @@ import { createCa } from "./secrets/pki.ts";
 import { PROXY_SECRET, type SiteSettings, withSite } from "./site.ts";
 
 /** The secrets of {@linkcode exampleSite}. */
-export const SITE_SECRETS = new Map([[PROXY_SECRET, { value: "zq9%40secret", version: 1 }]]);
+export const SITE_SECRETS = new Map([[PROXY_SECRET, { value: "zq9wk4%40secret", version: 1 }]]);
 
 /** Makes a CA certificate, PEM. */
 export async function exampleCa(): Promise<string> {

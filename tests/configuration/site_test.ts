@@ -57,7 +57,7 @@ async function restartWithSite({ server, plane, free, applied, before, boot }: S
     caBundle,
     registryMirrors: [{ registry: "quay.io", endpoints: ["https://mirror.example.org"] }],
     timeServers: ["ntp.example.org"],
-    proxy: { url: "http://proxy.example.org:3128", username: "site", password: "zq9 p@ss" },
+    proxy: { url: "http://proxy.example.org:3128", username: "site", password: "zq9wk4 p@ss" },
   };
   await server.end("SIGTERM");
   await Deno.writeTextFile(server.configPath, `site: ${JSON.stringify(site)}\n`, { append: true });
@@ -79,7 +79,7 @@ async function preview({ ctl, applied, before }: Site) {
   const plan = await ctl(`site apply ${CLUSTER} --dry-run`);
   match(plan, /\+ +https_proxy: http:\/\/site:\$\(secret:_site-proxy@1\)@proxy/);
   match(plan, /reboot/);
-  doesNotMatch(plan, /zq9/);
+  doesNotMatch(plan, /zq9wk4/);
   match(
     await ctl(`site apply ${CLUSTER} --revision 7`),
     /spec.revision must be "none" or a number/,
@@ -93,10 +93,10 @@ async function rollOut({ server, plane, ctl, boot }: Site) {
     ({ isReady }) => isReady && plane.bootId !== boot,
     AbortSignal.timeout(DEADLINE_MS),
   );
-  match(plane.config ?? "", /https_proxy: http:\/\/site:zq9%20p%40ss@proxy/);
+  match(plane.config ?? "", /https_proxy: http:\/\/site:zq9wk4%20p%40ss@proxy/);
   const status = await findResource(server.state, ClusterMachineConfigStatus, plane.uuid);
   ok(status);
-  doesNotMatch([status.spec.redactedCurrentMachineConfig, ...server.logLines].join(), /zq9/);
+  doesNotMatch([status.spec.redactedCurrentMachineConfig, ...server.logLines].join(), /zq9wk4/);
   match(await ctl(`site apply ${CLUSTER} --revision none --dry-run`), /- +https_proxy/);
 }
 
@@ -110,7 +110,7 @@ async function hidePassword({ server, plane }: Site) {
   const files = await unzip(Buffer.concat(parts.map(({ bundleData }) => bundleData)));
   for (const text of [traced.text, Buffer.concat(Object.values(files)).toString()]) {
     match(text, /proxy\.example\.org/);
-    doesNotMatch(text, /zq9/);
+    doesNotMatch(text, /zq9wk4/);
   }
 }
 

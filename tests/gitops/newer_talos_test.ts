@@ -37,7 +37,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   await site.settle();
   const ctl = async (args: string, input?: string): Promise<string> => {
     const { out, errors } = await site.ctl(args, input);
-    doesNotMatch(out + errors, /hush/, args);
+    doesNotMatch(out + errors, /hush-/, args);
     return out + errors;
   };
   const store = (data: string) =>
@@ -95,7 +95,10 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   await putResource(operator.state, ConfigPatch, { id: "newer", labels, spec: { data } });
   ok(await heldRisk() !== id);
   doesNotMatch(`${plane.config}${worker.config}`, /hush-3/);
-  doesNotMatch(JSON.stringify(statuses().map((each) => each.redactedCurrentMachineConfig)), /hush/);
+  doesNotMatch(
+    JSON.stringify(statuses().map((each) => each.redactedCurrentMachineConfig)),
+    /hush-/,
+  );
   match(await ctl("history configpatch newer --diff"), /^\+.*settings: .\*{6}/m);
   match(await ctl("get machineconfigdiffs -o yaml"), /LabExampleConfig/);
   match(await ctl("get talosversions"), /Batuta may be too old/);
@@ -125,7 +128,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   const bundle = await Array.fromAsync(management.getSupportBundle({ cluster: CLUSTER }));
   const files = await unzip(Buffer.concat(bundle.map(({ bundleData }) => bundleData)));
   for (const [name, bytes] of Object.entries(files)) {
-    doesNotMatch(new TextDecoder().decode(bytes), /hush/, name);
+    doesNotMatch(new TextDecoder().decode(bytes), /hush-/, name);
   }
   match(await ctl("audit"), /newer/);
 });

@@ -25,8 +25,8 @@ import { CLUSTER } from "../support/emulated_cluster.ts";
 import type { Site } from "./site.ts";
 import { objectText } from "./terraform_steps.ts";
 
-const [FIRST, SECOND] = ["zq9-first: 'value' $& #1", "zq9-second-value"] as const;
-const ANY_VALUE = /zq9/;
+const [FIRST, SECOND] = ["zq9wk4-first: 'value' $& #1", "zq9wk4-second-value"] as const;
+const ANY_VALUE = /zq9wk4/;
 const KEY = { cluster: CLUSTER, name: "token" };
 const USES = {
   labels: { [label.LABEL_CLUSTER]: CLUSTER, [label.LABEL_MACHINE_SET]: `${CLUSTER}-workers` },

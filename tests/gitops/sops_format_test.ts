@@ -26,9 +26,9 @@ apiVersion: v1
 kind: Secret
 stringData:
   # sops:enc
-  token: "zq9: 'x' #1" # trailing comment
-  lines: "zq9\\n  two\\n"
-  unicode: zq9 \u00e9\u{1f511}
+  token: "zq9wk4: 'x' #1" # trailing comment
+  lines: "zq9wk4\\n  two\\n"
+  unicode: zq9wk4 \u00e9\u{1f511}
   empty: ""
   numeric: "0123"
   word: "yes"
@@ -40,9 +40,10 @@ list:
   # last comment
 note_unencrypted: {when: 2024-01-02T03:04:05Z, day: 2024-01-02, none: [], nothing: {}}
 ---
-"a:b": {stringData: zq9-second}
+"a:b": {stringData: zq9wk4-second}
 `;
-const JSON_TEXT = '{"stringData": {"t": "zq9 <\\u00e9> \\"q\\" /"}, "n": [1, 2.5, true, null, ""]}';
+const JSON_TEXT =
+  '{"stringData": {"t": "zq9wk4 <\\u00e9> \\"q\\" /"}, "n": [1, 2.5, true, null, ""]}';
 const ONLY_DATA = "--encrypted-regex=^stringData$";
 
 const ignore = !HAS_SOPS;
@@ -81,7 +82,7 @@ Deno.test("a SOPS file decrypts to the same values as with sops", { ignore }, as
 
 Deno.test("a changed SOPS file is refused", { ignore }, async () => {
   const plain =
-    "kind: A\nstringData: {a: zq9-a, b: zq9-b, l: [zq9-c, zq9-d]}\n---\nstringData: {e: zq9-e}\n";
+    "kind: A\nstringData: {a: zq9wk4-a, b: zq9wk4-b, l: [zq9wk4-c, zq9wk4-d]}\n---\nstringData: {e: zq9wk4-e}\n";
   for (const options of [[ONLY_DATA], [ONLY_DATA, "--mac-only-encrypted"]]) {
     const text = await sops.encrypt(plain, options);
     const [a = "", b = "", c = "", d = ""] = text.match(/ENC\[.*?\]/g) ?? [];
@@ -113,7 +114,7 @@ Deno.test(
   "a missing, wrong or unsupported key is refused with the remedy",
   { ignore },
   async () => {
-    const text = await sops.encrypt("a: zq9\n");
+    const text = await sops.encrypt("a: zq9wk4\n");
     const needs = new RegExp(`SOPS.*key of ${sops.recipient}; ADVICE`);
     await rejects(decrypt(text, ""), needs);
     await rejects(decrypt(text, (await createSops()).key), needs);
@@ -166,7 +167,7 @@ Deno.test(
         original.slice(at + below(4));
       const result = await secretsOf(text).catch((error) => {
         equal(codeOf(error), "invalidArgument", `${error}\n${text}`);
-        doesNotMatch(formatError(error), /zq9/);
+        doesNotMatch(formatError(error), /zq9wk4/);
         return expected;
       });
       deepEqual(result, expected, text);
@@ -187,11 +188,15 @@ Deno.test("a template keeps only references, or refuses a value that cannot be a
     });
   };
   const patch = "patches: [{file: p.yaml}]";
-  const plain = "machine: {env: {A: zq9-a}, install: {wipe: true}}\n---\napiVersion: v1alpha1\n" +
-    "kind: ExtensionServiceConfig\nname: tailscale\nenvironment: [TS_AUTHKEY=zq9-b]\n";
+  const plain =
+    "machine: {env: {A: zq9wk4-a}, install: {wipe: true}}\n---\napiVersion: v1alpha1\n" +
+    "kind: ExtensionServiceConfig\nname: tailscale\nenvironment: [TS_AUTHKEY=zq9wk4-b]\n";
   const [first, again] = [await load(patch, plain), await load(patch, plain)];
   deepEqual(first, again);
-  deepEqual([...first.secrets.values()].map(({ value }) => value), ["zq9-a", "TS_AUTHKEY=zq9-b"]);
+  deepEqual([...first.secrets.values()].map(({ value }) => value), [
+    "zq9wk4-a",
+    "TS_AUTHKEY=zq9wk4-b",
+  ]);
   const stored = first.resources.find(({ metadata }) => metadata.type === ConfigPatch.type);
   ok(stored);
   match(
@@ -199,13 +204,13 @@ Deno.test("a template keeps only references, or refuses a value that cannot be a
     /A: \$\(secret:sops\.A\.\w{12}\)[^]*wipe: true[^]*name: tailscale/,
   );
 
-  const tls = "machine: {registries: {config: {r: {tls: {ca: enE5}}}}}";
+  const tls = "machine: {registries: {config: {r: {tls: {ca: enE5d2s0}}}}}";
   const refusals: [Promise<unknown>, RegExp][] = [
     [load(patch, "machine: {env: {PIN: 4711}}"), /t.yaml:7: line 3 .* encrypted number/],
     [load(patch, tls), /not base64, .* encrypted_regex/],
     [load(patch, plain, [], "binary"), /as a whole/],
     [
-      load("  healthchecks: [{name: h, file: h.yaml}]", "a: zq9"),
+      load("  healthchecks: [{name: h, file: h.yaml}]", "a: zq9wk4"),
       /SOPS, and cannot be a health check/,
     ],
     [
@@ -216,7 +221,7 @@ Deno.test("a template keeps only references, or refuses a value that cannot be a
   await Promise.all(refusals.map(([loading, pattern]) =>
     rejects(loading, (error) => {
       match(formatError(error), pattern);
-      doesNotMatch(formatError(error), /zq9|4711|enE5/);
+      doesNotMatch(formatError(error), /zq9wk4|4711|enE5d2s0/);
       return true;
     })
   ));
@@ -232,7 +237,7 @@ const CHART = "  manifests: [{name: m, mode: full, helm: {archive: a.tgz, values
 
 Deno.test("encrypted values without their metadata are refused", { ignore }, async () => {
   const file = await sops.encrypt(
-    "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: zq9}}",
+    "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: zq9wk4}}",
     [ONLY_DATA],
   );
   for (const changed of [file.replace(/ +mac: .*\n/, ""), file.replace(/^sops:[^]*/m, "")]) {
@@ -247,7 +252,7 @@ Deno.test("encrypted values without their metadata are refused", { ignore }, asy
 Deno.test("a SopsSecret stays encrypted for the operator in the cluster", { ignore }, async () => {
   const file = await sops.encrypt(
     "{apiVersion: isindir.github.com/v1alpha3, kind: SopsSecret, metadata: {name: a}, " +
-      "spec: {secretTemplates: [{name: a, stringData: {a: zq9}}]}}",
+      "spec: {secretTemplates: [{name: a, stringData: {a: zq9wk4}}]}}",
     ["--encrypted-suffix=Templates"],
   );
   const inline = `  manifests:\n  - name: m\n    mode: full\n    inline:\n${
@@ -265,7 +270,7 @@ Deno.test("a SopsSecret stays encrypted for the operator in the cluster", { igno
 });
 
 Deno.test("a values file that is encrypted as a whole is refused", { ignore }, async () => {
-  const file = await sops.encrypt("password: zq9\n", [], "values.yaml.enc");
+  const file = await sops.encrypt("password: zq9wk4\n", [], "values.yaml.enc");
   await rejects(loadWith(CHART, file, { renderChart: () => Promise.resolve("") }), /as a whole/);
 });
 
@@ -289,10 +294,10 @@ Deno.test("no message of helm is printed with a decrypted value", {
   const printed: string[] = [];
   cleanup.adopt(console.error, (original) => void (console.error = original));
   console.error = (line: string) => printed.push(line);
-  const { secrets } = await loadWith(CHART, await sops.encrypt("password: zq9\n"), {
+  const { secrets } = await loadWith(CHART, await sops.encrypt("password: zq9wk4\n"), {
     renderChart: (chart) => renderChart({ ...chart, digest }, archive),
   });
   equal(secrets.size, 1);
   match(printed.join(), /cannot keep/);
-  doesNotMatch(printed.join(), /zq9/);
+  doesNotMatch(printed.join(), /zq9wk4/);
 });

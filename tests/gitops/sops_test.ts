@@ -26,7 +26,7 @@ import { runCtl, startPipeline } from "./site.ts";
 import { createSops, HAS_SOPS } from "./sops.ts";
 import { objectText } from "./terraform_steps.ts";
 
-const ANY_VALUE = /zq9|enE5/;
+const ANY_VALUE = /zq9wk4|enE5d2s0/;
 const sops = await createSops();
 
 function patchOf(value: string): Promise<string> {
@@ -84,7 +84,7 @@ Deno.test("decrypted values reach the cluster, and nothing else", {
     `  manifests:\n  - {name: s, mode: full, file: secret.yaml}\n${chart}---\nkind: ControlPlane\n` +
     `machines: [${plane.uuid}]\n---\nkind: Workers\nmachines: [${worker.uuid}]\npatches: [{file: patch.yaml}]\n`;
   const manifest = await sops.encrypt(
-    "{apiVersion: v1, kind: Secret, metadata: {name: token, namespace: default}, stringData: {t: zq9-token}}",
+    "{apiVersion: v1, kind: Secret, metadata: {name: token, namespace: default}, stringData: {t: zq9wk4-token}}",
     ["--encrypted-regex=^stringData$"],
   );
   const helm = `{archive: app-1.0.0.tgz, digest: "sha256:${await writeChart(
@@ -92,27 +92,32 @@ Deno.test("decrypted values reach the cluster, and nothing else", {
   )}", valuesFile: values.yaml}`;
   await write("t.yaml", template(`  - {name: app, mode: full, helm: ${helm}}\n`));
   await write("secret.yaml", manifest);
-  await write("patch.yaml", await patchOf("zq9-first"));
-  await write("values.yaml", await sops.encrypt("{name: zq9-name, password: zq9-chart}"));
+  await write("patch.yaml", await patchOf("zq9wk4-first"));
+  await write("values.yaml", await sops.encrypt("{name: zq9wk4-name, password: zq9wk4-chart}"));
   match(await ctl("template validate -f @/t.yaml", 2), /as a name, a key/);
   await write(
     "values.yaml",
-    await sops.encrypt("{name: app, password: zq9-chart}", ["--encrypted-regex=password"]),
+    await sops.encrypt("{name: app, password: zq9wk4-chart}", ["--encrypted-regex=password"]),
   );
   match(await ctl("template validate -f @/t.yaml", 2, ""), /SOPS.*set SOPS_AGE_KEY_FILE/);
 
   match(await ctl("template diff -f @/t.yaml", 1), /secret:sops\.note\./);
   deepEqual(secrets(), []);
   await ctl("template sync -f @/t.yaml");
-  await site.until("the cluster has the values", () =>
-    worker.disk.config?.includes("zq9-first") &&
-    [["token", "zq9-token"], ["app", "zq9-chart"]].every(([name, value = ""]) =>
-      [value, btoa(value)].some((form) => objectText(site, `Secret/default/${name}`).includes(form))
-    ));
+  await site.until(
+    "the cluster has the values",
+    () =>
+      worker.disk.config?.includes("zq9wk4-first") &&
+      [["token", "zq9wk4-token"], ["app", "zq9wk4-chart"]].every(([name, value = ""]) =>
+        [value, btoa(value)].some((form) =>
+          objectText(site, `Secret/default/${name}`).includes(form)
+        )
+      ),
+  );
   await site.settle();
-  await write("patch.yaml", await patchOf("zq9-first"));
+  await write("patch.yaml", await patchOf("zq9wk4-first"));
   await ctl("template diff -f @/t.yaml");
-  await write("patch.yaml", await patchOf("zq9-second"));
+  await write("patch.yaml", await patchOf("zq9wk4-second"));
   match(await ctl("template diff -f @/t.yaml", 1), /sops\.note\.\w+@2/);
   await ctl("template export c -f @/export.yaml");
   doesNotMatch(await Deno.readTextFile(`${directory}/export.yaml`), ANY_VALUE);
@@ -124,7 +129,7 @@ Deno.test("decrypted values reach the cluster, and nothing else", {
   await repository.commit({
     "t.yaml": template(),
     "secret.yaml": manifest,
-    "patch.yaml": await patchOf("zq9-third"),
+    "patch.yaml": await patchOf("zq9wk4-third"),
   });
   const sources = createClient(GitSourceService, admin.channel);
   const settings = {
@@ -148,21 +153,24 @@ Deno.test("decrypted values reach the cluster, and nothing else", {
   await sources.add(again);
   const status = await sync();
   deepEqual([status.message, status.errors], ["", []]);
-  await site.until("the worker has the new value", () => worker.disk.config?.includes("zq9-third"));
-  deepEqual(secrets().map(({ spec }) => spec.value).sort(), ["zq9-third", "zq9-token"]);
+  await site.until(
+    "the worker has the new value",
+    () => worker.disk.config?.includes("zq9wk4-third"),
+  );
+  deepEqual(secrets().map(({ spec }) => spec.value).sort(), ["zq9wk4-third", "zq9wk4-token"]);
   deepEqual(await sync(), status);
   match(await ctl("history"), /sops\.note\./);
 
   const holders = CATALOGUE.filter((type) =>
     server.state.snapshot(type).some(({ protoSpec }) =>
-      /zq9-|enE5L|AGE-SECRET/.test(Buffer.from(protoSpec).toString())
+      /zq9wk4-|enE5d2s0|AGE-SECRET/.test(Buffer.from(protoSpec).toString())
     )
   );
   deepEqual(holders.filter(({ access }) => access !== "hidden").map(({ type }) => type), []);
 
   const reader = createClient(ChangeSetService, (await server.as("reader", "Reader")).channel);
   const changes = (id: string) => ({
-    changes: [put(ConfigSecret, id, { spec: { value: "zq9-token" } })],
+    changes: [put(ConfigSecret, id, { spec: { value: "zq9wk4-token" } })],
   });
   for (
     const [client, id] of [[reader, secrets()[0]?.metadata.id ?? ""], [

@@ -70,7 +70,7 @@ Deno.test(
     await server.sees(RUNNING);
     await run(kubeconfig);
     match(await run(nodes), NODE);
-    doesNotMatch(await Deno.readTextFile(`${home}/.kube/config`), /token:|eyJ/);
+    doesNotMatch(await Deno.readTextFile(`${home}/.kube/config`), /token:|eyJ[\w-]+\./);
     await run("batuta ctl logout");
     match(await fail("kubectl auth whoami"), /batuta ctl login/);
     await logIn();

@@ -51,11 +51,11 @@ The plan is refused: 0 to create, 1 to update, 1 to delete, 1 unchanged.
 });
 
 Deno.test("formatPlan() keeps users' text inside code in Markdown", () => {
-  const text = "`` @zq9 <b>zq9</b>\n```\n# zq9\r````\u2028[zq9](x) \x1b[2J `";
+  const text = "`` @zq9wk4 <b>zq9wk4</b>\n```\n# zq9wk4\r````\u2028[zq9wk4](x) \x1b[2J `";
   const markdown = formatPlan(planWith(text), "markdown");
   doesNotMatch(markdown, /[^\P{Cc}\n]/u);
   // A code block or span ends at the first run of backticks that is as long as its opening.
   const outside = markdown.replace(/^ {2}(`{3,})diff\n(?: {2}.*\n)*? {2}\1`*\n/gm, "")
     .replace(/^- (`+) .*?(?<!`)\1(?!`)/gm, "");
-  deepStrictEqual(outside.split("\n").filter((line) => /zq9|`/.test(line)), []);
+  deepStrictEqual(outside.split("\n").filter((line) => /zq9wk4|`/.test(line)), []);
 });

@@ -201,10 +201,10 @@ Deno.test("planClusterMachineConfig() waits for a secret, and never quotes an in
     });
   const missing = await planWith();
   strictEqual(missing.kind === "wait" && missing.reason.code, "SecretNotFound");
-  const errors = [await planWith("192.0.2.1/24"), await planWith("zq9")]
+  const errors = [await planWith("192.0.2.1/24"), await planWith("zq9wk4")]
     .map((plan) => plan.kind === "write" ? plan.spec.generationError ?? "" : plan.kind);
   strictEqual(errors[0], "");
-  ok(errors[1]?.includes("value of a secret") && !errors[1].includes("zq9"), String(errors[1]));
+  ok(errors[1]?.includes("value of a secret") && !errors[1].includes("zq9wk4"), String(errors[1]));
 });
 
 Deno.test("planClusterMachineConfig() names no machine after a variable that has no pattern", async () => {

@@ -11,7 +11,7 @@ import { ANNOTATION_DRY_RUN, ANNOTATION_SECRETS } from "../../../resources/label
 import { type GroupPorts, syncManifestGroup } from "./group_pass.ts";
 
 const DATA = "{apiVersion: v1, kind: ConfigMap, metadata: {name: m}, data: {a: $(secret:a)}}";
-const VALUE = 'zq9 "new"\nline';
+const VALUE = 'zq9wk4 "new"\nline';
 
 /** Makes a dry run against a cluster that has the earlier value and quotes what it receives. */
 async function dryRun(annotations: Record<string, string>) {
@@ -23,7 +23,7 @@ async function dryRun(annotations: Record<string, string>) {
         for (const { object: after, ...ref } of manifests) {
           sent.push({ ...after.data as object });
           const error = `invalid: ${JSON.stringify(after.data)}`;
-          yield { ref, change: "applied", before: { data: { a: "zq9-old" } }, after, error };
+          yield { ref, change: "applied", before: { data: { a: "zq9wk4-old" } }, after, error };
         }
         throw new Error(`stopped at ${VALUE}`);
       },
@@ -33,11 +33,11 @@ async function dryRun(annotations: Record<string, string>) {
     annotations: { ...annotations, [ANNOTATION_DRY_RUN]: "" },
   });
   const secrets = [
-    fakeResource(ConfigSecret, "c/a", { value: VALUE, previousValues: ["zq9-old"] }),
+    fakeResource(ConfigSecret, "c/a", { value: VALUE, previousValues: ["zq9wk4-old"] }),
   ];
   const pass = { target: {} as KubernetesTarget, previous: [], groups: [group], secrets };
   const status = await syncManifestGroup(group, pass, ports, new AbortController().signal);
-  doesNotMatch(JSON.stringify(status), /zq9/);
+  doesNotMatch(JSON.stringify(status), /zq9wk4/);
   match(status.objects[0]?.error ?? "", /^invalid: /);
   return sent;
 }

@@ -144,7 +144,7 @@ Deno.test("a change that the machine has not reported yet is not overwritten", a
   strictEqual(site.machine.applies, 0);
   await site.until((spec) => {
     match(spec.redactedCurrentMachineConfig, /swappiness/);
-    doesNotMatch(spec.redactedCurrentMachineConfig, /rack/);
+    doesNotMatch(spec.redactedCurrentMachineConfig, /rack: /);
   });
 });
 

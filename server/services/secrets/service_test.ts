@@ -15,10 +15,10 @@ import { createClient } from "../../../lib/rpc/client.ts";
 import { grant, outcomeOf, startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { createSecretService } from "./service.ts";
 
-/** A server whose plans have a problem for the value "zq9-bad". */
+/** A server whose plans have a problem for the value "zq9wk4-bad". */
 function start(history: PastChange[] = []) {
   const planHidden = (secret: RawResource) => {
-    const isBad = secret.decode(ConfigSecret.schema).value === "zq9-bad";
+    const isBad = secret.decode(ConfigSecret.schema).value === "zq9wk4-bad";
     const problems = isBad ? [{ text: "1 machine would get no configuration" }] : [];
     return Promise.resolve(create(ChangePlanSchema, { preview: { problems } }));
   };
@@ -39,18 +39,18 @@ Deno.test("a secret is planned, recorded without its value, and reverted", async
   const stored = () => peekResource(server.state, ConfigSecret, "a/s")?.spec.value;
   await rejects(secrets.set({ ...key, restoreVersion: 1 }), /has no earlier value/);
   for (let version = 1; version <= 7; version++) {
-    await secrets.set({ ...key, value: `zq9-${version}` });
+    await secrets.set({ ...key, value: `zq9wk4-${version}` });
   }
-  const plan = await secrets.plan({ ...key, value: "zq9-bad" });
+  const plan = await secrets.plan({ ...key, value: "zq9wk4-bad" });
   strictEqual(plan.preview?.problems.length, 1);
-  await rejects(secrets.set({ ...key, value: "zq9-bad" }), /would get no configuration/);
-  strictEqual(stored(), "zq9-7");
+  await rejects(secrets.set({ ...key, value: "zq9wk4-bad" }), /would get no configuration/);
+  strictEqual(stored(), "zq9wk4-7");
   for (const restoreVersion of [1, 8]) {
     await rejects(secrets.set({ ...key, restoreVersion }), /has versions 2 to 7, but not/);
   }
   strictEqual((await secrets.set({ ...key, restoreVersion: 2 })).version, 8);
-  strictEqual(stored(), "zq9-2");
-  await secrets.set({ ...key, value: "zq9-bad", force: true });
+  strictEqual(stored(), "zq9wk4-2");
+  await secrets.set({ ...key, value: "zq9wk4-bad", force: true });
   await secrets.delete(key);
   deepStrictEqual(
     history.slice(-3).map(({ verb, before, after }) =>
@@ -59,7 +59,7 @@ Deno.test("a secret is planned, recorded without its value, and reverted", async
     ["updated 7 8", "updated 8 9", "deleted 9 undefined"],
   );
   const bytes = history.flatMap((change) => [...toBinary(PastChangeSchema, change)]);
-  doesNotMatch(String.fromCharCode(...bytes), /zq9/);
+  doesNotMatch(String.fromCharCode(...bytes), /zq9wk4/);
 });
 
 Deno.test("a secret can be set and used only by the Operators of its cluster", async () => {
@@ -70,10 +70,10 @@ Deno.test("a secret can be set and used only by the Operators of its cluster", a
     createClient(SecretService, admin.channel),
     createClient(SecretService, ann.channel),
   ];
-  const theirs = { cluster: "b", name: "theirs", value: "zq9-b" };
+  const theirs = { cluster: "b", name: "theirs", value: "zq9wk4-b" };
   await all.set(theirs);
   const versions = [];
-  for (const value of ["zq9-1", "zq9-1", "zq9-2"]) {
+  for (const value of ["zq9wk4-1", "zq9wk4-1", "zq9wk4-2"]) {
     versions.push((await own.set({ cluster: "a", name: "mine", value })).version);
   }
   deepStrictEqual(versions, [1, 1, 2]);
@@ -108,7 +108,7 @@ Deno.test("a secret can be set and used only by the Operators of its cluster", a
     server.events.filter(({ resourceId }) => resourceId === "a/mine").map(({ type }) => type),
     ["create", "update"],
   );
-  doesNotMatch(JSON.stringify(server.events), /zq9/);
+  doesNotMatch(JSON.stringify(server.events), /zq9wk4/);
 });
 
 Deno.test("a credential belongs to an origin, and neither an Operator nor a patch reaches it", async () => {
@@ -116,10 +116,10 @@ Deno.test("a credential belongs to an origin, and neither an Operator nor a patc
   const [admin, ann] = [await server.as("admin", "Admin"), await server.as("ann", "Operator")];
   const all = createClient(SecretService, admin.channel);
   const own = createClient(SecretService, ann.channel);
-  const token = { cluster: "https://Git.test:443/fleet.git", name: "token", value: "zq9" };
+  const token = { cluster: "https://Git.test:443/fleet.git", name: "token", value: "zq9wk4" };
   await all.set(token);
   await all.set({ ...token, cluster: "git@git.test:fleet.git" });
-  await all.set({ ...token, cluster: "ssh://git.test:22/other", value: "zq9-2" });
+  await all.set({ ...token, cluster: "ssh://git.test:22/other", value: "zq9wk4-2" });
   deepStrictEqual(
     (await all.list({})).secrets.map(({ cluster, version }) => `${cluster} ${version}`),
     ["https://git.test 1", "ssh://git.test 2"],

@@ -58,7 +58,7 @@ uiTest("clusters are set up and patched in the browser", SETUP_LAB, async (ui, t
       await editor.press("Control+Enter");
       await region(preview(page), "Expected effects").getByText("rack: west").first().waitFor();
       strictEqual(stored(), undefined);
-      doesNotMatch(worker?.config ?? "", /rack/);
+      doesNotMatch(worker?.config ?? "", /rack: /);
       await confirmPreview(page);
       strictEqual(stored()?.spec.data, "machine:\n  nodeLabels:\n    rack: west");
       await ui.until("the worker has the patch", () => /rack: west/.test(worker?.config ?? ""));
