@@ -13,6 +13,7 @@
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import {
+  DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -20,7 +21,10 @@ import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 
@@ -75,13 +79,22 @@ export function isReleased(disruption: Disruption, ticket: string): boolean {
  */
 export async function listActiveSlots(
   labels: Readonly<Record<string, string>>,
-  reader: Reader<typeof MachineSetSlots | typeof ClusterDisruptions>,
+  reader: Reader<typeof MachineSetSlots | typeof ClusterDisruptions | typeof MachineDisruption>,
 ): Promise<MachineSlot[]> {
   const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const { waits = [] } =
     (await reader.find(ClusterDisruptions, labels[LABEL_CLUSTER] ?? ""))?.spec ??
       {};
-  return (slots?.spec.slots ?? []).filter((slot) =>
-    waits.every(({ machine }) => machine !== slot.machine)
-  );
+  const active: MachineSlot[] = [];
+  for (const slot of slots?.spec.slots ?? []) {
+    const isWaiting = waits.some(({ machine }) => machine === slot.machine) &&
+      !isOnlyRequested((await reader.find(MachineDisruption, slot.machine))?.spec);
+    if (!isWaiting) active.push(slot);
+  }
+  return active;
+}
+
+/** A user's request takes no slot, so the change that holds the slot does not wait with it. */
+function isOnlyRequested(disruption: Disruption): boolean {
+  return disruption?.purpose === Purpose.REBOOT || disruption?.purpose === Purpose.DRAIN;
 }

@@ -2,7 +2,10 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import {
@@ -40,6 +43,17 @@ Deno.test("listActiveSlots() omits the machines that wait for the budget", async
   put(ClusterDisruptions, "c", { waits: [{ machine: "a" }] });
   const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);
   deepStrictEqual(slots.map(({ machine }) => machine), ["b"]);
+});
+
+Deno.test("listActiveSlots() keeps a slot if only a user's request waits for the budget", async () => {
+  const { put, reader } = createWorld();
+  const purposes = { a: Purpose.REBOOT, b: Purpose.DRAIN, c: Purpose.CONFIG, d: Purpose.UPGRADE };
+  const machines = Object.keys(purposes).map((machine) => ({ machine }));
+  put(MachineSetSlots, "s", { slots: machines });
+  put(ClusterDisruptions, "c", { waits: machines });
+  for (const [id, purpose] of Object.entries(purposes)) put(MachineDisruption, id, { purpose });
+  const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);
+  deepStrictEqual(slots.map(({ machine }) => machine), ["a", "b"]);
 });
 
 Deno.test("clearRow() refuses a user's call with the first guard of its row that fails", () => {
