@@ -10,6 +10,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { AutoRevertStatus, HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { ctl, listResources, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
@@ -31,19 +32,30 @@ Deno.test("a bad patch is reported with its error", async (t) => {
     site.settled(() =>
       servesApi(plane) && all.every((machine) => machine.view().isReady && !has(text)(machine))
     );
-  /** Waits until a machine is reported as failed, and returns the failure and its start. */
+  /** The report on a machine's present configuration. A new configuration withdraws the old report. */
+  const findReport = async () => {
+    const [failure, another] = await listResources(state, HealthGateFailure);
+    strictEqual(another, undefined);
+    if (failure === undefined) return undefined;
+    const machine = failure.metadata.id;
+    const status = (await findResource(state, ClusterMachineConfigStatus, machine))?.spec;
+    const isCurrent = status?.applyingSha256 === "" &&
+      status.clusterMachineConfigSha256 === failure.spec.configSha256;
+    const wait = (await listResources(state, ControllerWait)).find(({ spec }) =>
+      spec.code === "HealthGateFailed"
+    );
+    return isCurrent && wait
+      ? { ...failure.spec, machine, sinceMs: instantMs(wait.spec.since) }
+      : undefined;
+  };
   const reported = async () => {
-    const find = async () =>
-      (await listResources(state, ControllerWait)).find(({ spec }) =>
-        spec.code === "HealthGateFailed"
-      )?.spec;
-    await within(DEADLINE_MS, "a machine fails", async () => await find() !== undefined);
-    const [[failure, another], wait] = [
-      await listResources(state, HealthGateFailure),
-      await find(),
-    ];
-    ok(failure && !another && wait);
-    return { ...failure.spec, machine: failure.metadata.id, sinceMs: instantMs(wait.since) };
+    let report: Awaited<ReturnType<typeof findReport>>;
+    await within(DEADLINE_MS, "a machine fails", async () => {
+      report = await findReport();
+      return report !== undefined;
+    });
+    ok(report);
+    return report;
   };
   await healed("max-podz");
 
