@@ -35,7 +35,7 @@ const DEAD_RESOLVER = "ResolverConfig, nameservers: [{address: 203.0.113.200}]";
 const { signal } = new AbortController();
 
 /** Node "a" is tested, and "b" and "c" are its peers. */
-async function startCluster(refusal?: string) {
+async function startCluster(refusal?: string, hasBaseline = true) {
   const pods = Object.assign(new BarePodTable(), { refusal });
   const parse = (fields: string[]) =>
     [...fields, ...BASE].flatMap((each) => parseDocuments(`{apiVersion: v1alpha1, kind: ${each}}`));
@@ -86,7 +86,7 @@ async function startCluster(refusal?: string) {
     }
     return probes;
   };
-  strictEqual((await run("baseline")).some(lacksBaseline), false);
+  if (hasBaseline) strictEqual((await run("baseline")).some(lacksBaseline), false);
   const configure = (node: string, ...fields: string[]): void => {
     configs.set(node, parse(fields));
     world.changes++;
@@ -156,6 +156,21 @@ Deno.test("a peer that goes down fails no probe", async () => {
   others.set("c", false);
   deepStrictEqual((await run("result")).filter(isOpen), []);
 });
+
+for (const kind of ["baseline", "result"] as const) {
+  Deno.test(`the ${kind} waits for a peer whose kubelet restarts, and not for a dead one`, async () => {
+    for (const returns of [true, false]) {
+      const { others, run } = await startCluster(undefined, kind === "result");
+      others.set("c", false);
+      await run(kind, 15);
+      others.set("c", returns);
+      await run(kind);
+      const probes = await run("result");
+      deepStrictEqual(probes.filter(isOpen), []);
+      deepStrictEqual(probes.filter(isUntested).map(({ peer }) => peer), returns ? [] : ["c", "c"]);
+    }
+  });
+}
 
 Deno.test("without the Kubernetes API, the probes neither pass nor fail", async () => {
   const { world, run, cleanUp } = await startCluster();

@@ -25,6 +25,12 @@ const LIMITS = {
 };
 /** A call that gets no answer is repeated for this long, in ms. */
 const NO_ANSWER_MS = 20_000;
+/**
+ * A probe waits this long for another node that is not ready, whose kubelet may be restarting.
+ *
+ * @limit Rollouts
+ */
+const PEER_RESTART_MS = 30_000;
 
 interface Round extends ProbeRun, ProbePorts {
   readonly cluster: KubernetesTarget;
@@ -70,7 +76,7 @@ export async function runNetworkProbes(
   const mayStartPods = first.length === 0 ||
     run.elapsedMs === 0 && outcomes.values().every(({ result }) => result === Result.PASSED);
   return new Map([
-    ...lost.map(({ probe }) => [probe, untested(`node ${probe.peer} is not ready`)] as const),
+    ...lost.map(({ probe }) => [probe, withoutPeer(probe, run)] as const),
     ...outcomes,
     ...mayStartPods ? await runTests(second, round) : [],
   ]);
@@ -80,8 +86,15 @@ function failed(message: string): Outcome {
   return { result: Result.FAILED, message };
 }
 
-function untested(message: string): Outcome {
-  return { result: Result.UNKNOWN, message, isUntested: true };
+function untested(message: string, maxWaitMs = 0): Outcome {
+  return { result: Result.UNKNOWN, message, maxWaitMs };
+}
+
+function withoutPeer({ peer }: Probe, { isBaseline, elapsedMs }: ProbeRun): Outcome {
+  // A baseline runs only once.
+  return isBaseline && elapsedMs < PEER_RESTART_MS
+    ? PENDING
+    : untested(`node ${peer} is not ready`, PEER_RESTART_MS);
 }
 
 function limitsOf({ isBaseline }: Round) {
@@ -127,7 +140,10 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
     if (!await isExplained(test, hasRun, controls, round)) continue;
     // Evicted DNS servers may return only when this node does.
     const waitsForNode = round.isDrained && test.needs === "clusterDns" && controls.size === 0;
-    outcomes.set(test.probe, { result: Result.UNKNOWN, message, isUntested: waitsForNode });
+    outcomes.set(
+      test.probe,
+      waitsForNode ? untested(message) : { result: Result.UNKNOWN, message },
+    );
   }
   return outcomes;
 }

@@ -10,8 +10,8 @@ export interface Outcome {
   /** `UNKNOWN`: something other than the machine explains the failure. */
   readonly result: Result;
   readonly message: string;
-  /** The probe has lost its other node, so it cannot run again. */
-  readonly isUntested?: boolean;
+  /** Shortens the wait for an outage elsewhere, after which the probe is untested. */
+  readonly maxWaitMs?: number;
 }
 
 export const PENDING: Outcome = { result: Result.PENDING, message: "" };

@@ -98,13 +98,13 @@ export function createProbeRunner(
       const outcomes = new Map(parts.flatMap((part) => [...part]));
       const has = (wanted: Result): boolean =>
         outcomes.values().some(({ result }) => result === wanted);
-      const hasWaitedEnough = since(timers.outageMs) >= OUTAGE_MS;
+      const waitedMs = since(timers.outageMs);
       if (!has(Result.PENDING)) {
         timers.startedMs = undefined;
         timers.endedMs = nowMs;
         timers.outageMs = has(Result.UNKNOWN) ? timers.outageMs ?? nowMs : undefined;
       }
-      return probes.map((probe) => withOutcome(probe, outcomes.get(probe), kind, hasWaitedEnough));
+      return probes.map((probe) => withOutcome(probe, outcomes.get(probe), kind, waitedMs));
     },
   };
 }
@@ -121,7 +121,7 @@ function withOutcome(
   probe: Probe,
   outcome: Outcome | undefined,
   kind: ProbeAction["kind"],
-  hasWaitedEnough: boolean,
+  waitedMs: number,
 ): Probe {
   if (outcome === undefined || outcome.result === Result.PENDING) return probe;
   const { result, message } = outcome;
@@ -129,7 +129,7 @@ function withOutcome(
     return { ...probe, message, baseline: result === Result.PASSED ? result : Result.FAILED };
   }
   const isUntested = kind === "result" && result === Result.UNKNOWN &&
-    (outcome.isUntested || hasWaitedEnough);
+    waitedMs >= (outcome.maxWaitMs ?? OUTAGE_MS);
   return { ...probe, result, message, ...isUntested && { baseline: Result.FAILED } };
 }
 
