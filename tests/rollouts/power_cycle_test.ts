@@ -11,7 +11,7 @@ Deno.test("after any finished rollout, the cluster survives a power cycle of all
 fullTest(
   "a restore, or a second bad change on a broken machine, breaks no further machine",
   async () => {
-    for (const seed of [110, 122, 141, 200, 468_610_989]) {
+    for (const seed of [110, 122, 141, 200, 467_017_318, 468_610_989]) {
       deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
     }
   },

@@ -6,6 +6,7 @@
  * All writers make good and bad changes at random while the server is killed. A rollout that stops
  * is reverted, and must then finish. A bad change must never spread to a second machine, unless
  * another bad change has already broken that machine: the server cannot tell a fix from a new fault.
+ * A broken machine that fails a probe without a baseline proves nothing, so one canary follows it.
  *
  * @module
  */
@@ -15,6 +16,7 @@ import { PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
 import { PROBE_KINDS } from "../../../lib/lang/probe_kinds.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -105,6 +107,8 @@ class Life {
   readonly #forgotten = new Set<string>();
   /** The bad values of each machine after the previous step. */
   #previous: string[][] = [];
+  /** Pairs of a machine and a bad value with which it has failed a probe that had no baseline. */
+  readonly #inconclusive = new Set<string>();
 
   constructor(readonly world: World, readonly without: Guard | undefined) {
     this.writers = new Writers(world);
@@ -176,11 +180,21 @@ class Life {
 
   #checkSpread(): void {
     const stored = this.#storedBadValues();
+    const ids = this.world.nodes.machines.map(({ id }) => id);
+    for (const { metadata: { id }, spec: { probes } } of this.world.list(ConfigVerification)) {
+      if (
+        probes.some((each) => each.baseline === Result.UNKNOWN && each.result === Result.FAILED)
+      ) {
+        for (const value of stored[ids.indexOf(id)] ?? []) this.#inconclusive.add(`${id} ${value}`);
+      }
+    }
     const onHealthyMachines = stored.filter((_, at) => !this.#previous[at]?.length).flat();
     this.#previous = stored;
     for (const value of new Set(onHealthyMachines).difference(this.#forgotten)) {
-      if (stored.filter((values) => values.includes(value)).length < 2) continue;
-      this.world.violate(`${value} has reached two machines`);
+      const reached = ids.filter((id, at) =>
+        stored[at]?.includes(value) && !this.#inconclusive.has(`${id} ${value}`)
+      );
+      if (reached.length > 1) this.world.violate(`${value} has reached two machines`);
     }
   }
 
