@@ -74,8 +74,8 @@ export function isReleased(disruption: Disruption, ticket: string): boolean {
 }
 
 /**
- * The machines of a set that may go down at any moment: those with a rollout slot, unless they wait
- * for the disruption budget. The operation that holds the budget would wait for them forever.
+ * The machines of a set that may go down at any moment: those with a rollout slot, unless the slot's
+ * change waits for the budget. The operation that holds the budget would wait for them forever.
  */
 export async function listActiveSlots(
   labels: Readonly<Record<string, string>>,

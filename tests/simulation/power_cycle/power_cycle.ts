@@ -107,8 +107,8 @@ class Life {
   readonly #forgotten = new Set<string>();
   /** The bad values of each machine after the previous step. */
   #previous: string[][] = [];
-  /** Pairs of a machine and a bad value with which it has failed a probe that had no baseline. */
-  readonly #inconclusive = new Set<string>();
+  /** By machine and bad value that it got without a baseline: whether such a probe has failed. */
+  readonly #inconclusive = new Map<string, boolean>();
 
   constructor(readonly world: World, readonly without: Guard | undefined) {
     this.writers = new Writers(world);
@@ -182,17 +182,21 @@ class Life {
     const stored = this.#storedBadValues();
     const ids = this.world.nodes.machines.map(({ id }) => id);
     for (const { metadata: { id }, spec: { probes } } of this.world.list(ConfigVerification)) {
-      if (
-        probes.some((each) => each.baseline === Result.UNKNOWN && each.result === Result.FAILED)
-      ) {
-        for (const value of stored[ids.indexOf(id)] ?? []) this.#inconclusive.add(`${id} ${value}`);
+      const withoutBaseline = probes.filter(({ baseline }) => baseline === Result.UNKNOWN);
+      if (withoutBaseline.length === 0) continue;
+      const hasFailed = withoutBaseline.some(({ result }) => result === Result.FAILED);
+      const at = ids.indexOf(id);
+      for (const value of stored[at] ?? []) {
+        const key = `${id} ${value}`;
+        const isNew = !this.#previous[at]?.includes(value);
+        if (isNew || this.#inconclusive.get(key) === false) this.#inconclusive.set(key, hasFailed);
       }
     }
     const onHealthyMachines = stored.filter((_, at) => !this.#previous[at]?.length).flat();
     this.#previous = stored;
     for (const value of new Set(onHealthyMachines).difference(this.#forgotten)) {
       const reached = ids.filter((id, at) =>
-        stored[at]?.includes(value) && !this.#inconclusive.has(`${id} ${value}`)
+        stored[at]?.includes(value) && !this.#inconclusive.get(`${id} ${value}`)
       );
       if (reached.length > 1) this.world.violate(`${value} has reached two machines`);
     }
