@@ -6,6 +6,8 @@ import { enrol } from "../../access/accounts/testing.ts";
 import { getAccount } from "../../access/accounts/users.ts";
 import type { AuditEvent } from "../../access/audit/event.ts";
 import { systemClock } from "../../lib/base/clock.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import { openState } from "../../lib/cosi/state/core.ts";
@@ -59,12 +61,20 @@ function outcomesOf({ plan }: ApplyChangesReply): string {
 /** Change sets of the account "ci", which is an Operator of the cluster "a" unless it is an Admin. */
 async function start(role: "None" | "Admin" = "None") {
   const commits: number[] = [];
+  const stored: string[] = [];
+  const disk = { freeCommits: Infinity };
   const memory = openMemoryStore();
   const state = await openState({
     store: {
       ...memory,
       immediate: false,
-      commit: (batch) => Promise.resolve(void commits.push(batch.changes.length)),
+      commit({ changes }) {
+        if (disk.freeCommits-- <= 0) {
+          return Promise.reject(new CodedError("unavailable", "The store is gone"));
+        }
+        stored.push(...changes.map(({ ref }) => `${ref.type.split(".")[0]}/${ref.id}`));
+        return Promise.resolve(void commits.push(changes.length));
+      },
     },
   });
   const spec = { version: "1.12.9", compatibleKubernetesVersions: ["1.34.1"] };
@@ -100,6 +110,8 @@ async function start(role: "None" | "Admin" = "None") {
     events,
     book,
     commits,
+    stored,
+    disk,
     hooks,
     owners: (change: Change) => changeSets.owners([change], { caller, signal }).join(),
     port: createChangePort(authorizer, changeSets),
@@ -222,6 +234,52 @@ Deno.test("a change set stops at a concurrent change, but not at a new finalizer
   deepStrictEqual(peekResource(site.state, ConfigPatch, "p")?.metadata.finalizers, ["controller"]);
   const outdated = put(ConfigPatch, "p", theirs, 1);
   match((await site.apply([outdated])).plan?.preview?.problems[0]?.text ?? "", /version 1/);
+});
+
+function permutationsOf<T>(items: readonly T[]): T[][] {
+  if (items.length === 0) return [[]];
+  return items.flatMap((item, at) =>
+    permutationsOf(items.toSpliced(at, 1)).map((rest) => [item, ...rest])
+  );
+}
+
+Deno.test("a machine joins after its guard and its patch, in any order and with any interruption", async () => {
+  const pause = put(ClusterMaintenance, "a", { spec: { pause: {} } });
+  const expected = [
+    "Clusters/a",
+    "MachineSets/a-one",
+    "ClusterMaintenances/a",
+    "ConfigPatches/p",
+    `MachineSetNodes/${MACHINE}`,
+  ];
+  for (const [at, changes] of permutationsOf([...FIRST, pause]).entries()) {
+    await using site = await start();
+    site.stored.length = 0;
+    const count = site.disk.freeCommits = at % expected.length;
+    strictEqual((await site.apply(changes, { force: true })).written.length, count);
+    deepStrictEqual(site.stored, expected.slice(0, count));
+    site.disk.freeCommits = Infinity;
+    await site.apply(changes, { force: true });
+    deepStrictEqual(site.stored, expected);
+  }
+});
+
+Deno.test("a change that depends on a later one follows it", async () => {
+  await using site = await start();
+  const pause = put(ClusterMaintenance, "a", { spec: { pause: { except: [MACHINE] } } });
+  deepStrictEqual((await site.apply([pause, ...FIRST])).written, [0, 1, 2, 3, 4]);
+  strictEqual(site.stored.at(-1), "ClusterMaintenances/a");
+});
+
+Deno.test("nothing is written after a refused change of the same commit", async () => {
+  await using site = await start();
+  await site.apply(FIRST);
+  const theirs = { id: "p", labels: { [CLUSTER]: "a" }, spec: { data: "machine: {}" } };
+  site.hooks.beforeWrite = (id) =>
+    id === "q" ? putResource(site.state, ConfigPatch, theirs) : undefined;
+  const reply = await site.apply([patch("o"), patch("p", "machine: {env: {A: c}}"), patch("q")]);
+  deepStrictEqual([reply.written, reply.failure?.change], [[0], 1]);
+  strictEqual(peekResource(site.state, ConfigPatch, "q"), undefined);
 });
 
 Deno.test("a change set with a fingerprint is written only while its plan is the same", async () => {

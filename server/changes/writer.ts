@@ -19,11 +19,8 @@ import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { describeRef } from "../../lib/cosi/state/rules.ts";
 import type { ResourceDraft, State } from "../../lib/cosi/state/state.ts";
+import { BATCH_LIMITS } from "../../lib/cosi/state/store.ts";
 import type { Problem } from "../../proto/gen/batuta/preview_pb.ts";
-import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { isMove } from "../../resources/cluster/node_move_rules.ts";
-import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { hasSameContent } from "../api/dry_run.ts";
 import { createRemovals } from "../api/removals.ts";
 import { problemOf } from "../view/preview/reply.ts";
@@ -50,6 +47,16 @@ export interface WriteResult {
 interface Run extends WriterOptions, Requester {
   /** The resources that the set deletes, including deletions that an earlier attempt started. */
   readonly deleting: readonly Ref[];
+}
+
+interface Client extends Pick<Run, "policy" | "caller"> {
+  readonly state: State;
+}
+
+interface Write {
+  readonly verb: "create" | "update";
+  readonly wanted: ResourceDraft;
+  readonly expectedPhase: Phase;
 }
 
 /** How long a change waits for an earlier deletion, which may drain and wipe machines. */
@@ -92,71 +99,80 @@ function changedMeanwhile(ref: Ref): CodedError {
 
 async function writeAll(run: Run, steps: readonly Step[]): Promise<WriteResult> {
   const written: number[] = [];
-  for (const batch of batchesOf(steps)) {
-    const results = await Promise.allSettled(batch.map((step) => writeStep(run, step)));
-    let failure: Problem | undefined;
-    for (const [at, { index }] of batch.entries()) {
+  let failure: Problem | undefined;
+  while (failure === undefined && written.length < steps.length) {
+    const batch = batchAt(steps, written.length);
+    const results = await Promise.allSettled(await submitBatch(run, batch));
+    for (const [at, { index }] of batch.slice(0, results.length).entries()) {
       const result = results[at];
       if (result?.status !== "rejected") written.push(index);
       else if (result.reason instanceof CodedError) failure ??= problemOf(index, result.reason);
       else throw result.reason;
     }
-    if (failure !== undefined) return { written, failure };
   }
-  return { written };
+  return { written: written.sort((a, b) => a - b), ...failure && { failure } };
+}
+
+/** The next steps that can share a commit, which holds one change of each resource. */
+function batchAt(steps: readonly Step[], start: number): Step[] {
+  const batch = new Map<string, Step>();
+  for (const step of steps.slice(start, start + BATCH_LIMITS.changes)) {
+    if (step.commit !== steps[start]?.commit || batch.has(describeRef(step.ref))) break;
+    batch.set(describeRef(step.ref), step);
+  }
+  return [...batch.values()];
 }
 
 /**
- * Consecutive config patches are submitted together, so that they share a commit and machines do
- * not get the configurations in between. No rule of a patch depends on another patch. New values of
- * secrets, moves between sets and the updates of the old sets join them. New secrets come first,
- * because a patch is refused without its secrets.
+ * Submits steps in one tick, so that they share a commit, and returns their writes. It stops before
+ * a refused step, which may depend on the earlier ones. That step starts the next batch, and only
+ * then is its refusal reported.
  */
-function batchesOf(steps: readonly Step[]): Step[][] {
-  const batches: Step[][] = [];
-  const patches = new Set<string>();
-  const isNewSecret = ({ ref, replaced }: Step) => isDecryptedSecret(ref) && replaced === undefined;
-  const newSecrets = steps.filter(isNewSecret);
-  const moves = new Set(
-    steps.filter(({ ref, replaced, draft }) =>
-      ref.type === MachineSetNode.type && isMove(replaced?.metadata, draft?.metadata)
-    ),
-  );
-  const setsOf = (side: "replaced" | "draft") =>
-    new Set([...moves].map((step) => step[side]?.metadata.labels[LABEL_MACHINE_SET]));
-  // The rules of a move read its new set, so that is written first.
-  const oldSets = setsOf("replaced").difference(setsOf("draft"));
-  if (newSecrets.length > 0) batches.push(newSecrets);
-  for (const step of steps.filter((step) => !isNewSecret(step))) {
-    const isPatch = step.ref.type === ConfigPatch.type || moves.has(step) ||
-      step.ref.type === MachineSet.type && step.draft !== undefined && oldSets.has(step.ref.id) ||
-      isDecryptedSecret(step.ref) && step.draft !== undefined;
-    if (!isPatch || patches.has(step.ref.id)) patches.clear();
-    if (patches.size === 0) batches.push([]);
-    batches.at(-1)?.push(step);
-    if (isPatch) patches.add(step.ref.id);
-  }
-  return batches;
+async function submitBatch(run: Run, batch: readonly Step[]): Promise<Promise<void>[]> {
+  const prepared: Step[] = [];
+  const writes: Promise<void>[] = [];
+  const untilRefused = (error: unknown): void => {
+    if (!(error instanceof CodedError)) throw error;
+  };
+  await Promise.try(async () => {
+    for (const step of batch.length > 1 ? batch : []) {
+      if (awaitsOwnDeletion(run, step)) break;
+      await prepare(run, step);
+      prepared.push(step);
+    }
+  }).catch(untilRefused);
+  await Promise.try(() => {
+    for (const step of prepared) {
+      writes.push(
+        submit(run, step).catch((error) =>
+          codeOf(error) === "conflict" ? writeAlone(run, step) : Promise.reject(error)
+        ),
+      );
+    }
+  }).catch(untilRefused);
+  return writes.length > 0 ? writes : batch.slice(0, 1).map((step) => writeAlone(run, step));
+}
+
+function isDeleting({ state }: Run, ref: Ref): boolean {
+  return state.peek(ref)?.metadata.phase === "tearingDown";
+}
+
+function awaitsOwnDeletion(run: Run, { ref, draft, replaced }: Step): boolean {
+  return draft !== undefined && replaced === undefined && isDeleting(run, ref);
 }
 
 /** The plan assumed that deletions finish at once, so a refused step waits for them and retries. */
-async function writeStep(run: Run, step: Step): Promise<void> {
-  const { ref, draft } = step;
+async function writeAlone(run: Run, step: Step): Promise<void> {
   const attempt = () =>
-    retryOnConflict(() => {
-      run.precondition?.();
-      if (isDecryptedSecret(ref)) return writeSecret(run, step);
-      return draft ? put(run, step, draft) : remove(run, step);
+    retryOnConflict(async () => {
+      await prepare(run, step);
+      await submit(run, step);
     });
-  const isDeleting = (each: Ref) => run.state.peek(each)?.metadata.phase === "tearingDown";
-  if (run.signal.aborted) throw new CodedError("cancelled", "The caller cancelled the change set");
-  if (draft !== undefined && step.replaced === undefined && isDeleting(ref)) {
-    await waitForDeletions(run, [ref]);
-  }
+  if (awaitsOwnDeletion(run, step)) await waitForDeletions(run, [step.ref]);
   try {
     await attempt();
   } catch (error) {
-    const pending = run.deleting.filter(isDeleting);
+    const pending = run.deleting.filter((ref) => isDeleting(run, ref));
     if (codeOf(error) !== "invalidArgument" || pending.length === 0) throw error;
     await waitForDeletions(run, pending);
     await attempt();
@@ -178,8 +194,29 @@ async function waitForDeletions({ state, clock, signal }: Run, refs: readonly Re
   }
 }
 
-async function put(run: Run, step: Step, sent: ResourceDraft): Promise<void> {
-  const { state, policy, caller, types } = run;
+/** Loads the data that the validation of a step needs, such as a schema. */
+async function prepare(run: Run, step: Step): Promise<void> {
+  if (run.signal.aborted) throw new CodedError("cancelled", "The caller cancelled the change set");
+  if (step.draft === undefined || isDecryptedSecret(step.ref)) return;
+  const { verb, wanted } = writeOf(run, step, step.draft);
+  await run.policy.prepare?.(verb, wanted, run.caller);
+}
+
+/** Checks a step and queues its write in the same tick. A refusal throws synchronously. */
+function submit(run: Run, step: Step): Promise<void> {
+  const { ref, draft } = step;
+  run.precondition?.();
+  if (isDecryptedSecret(ref)) return writeSecret(run, step);
+  if (draft !== undefined) return submitWrite(run, writeOf(run, step, draft));
+  const stored = run.state.peek(ref);
+  if (stored === undefined) return Promise.resolve();
+  if (isStale(stored, step)) throw changedMeanwhile(ref);
+  run.policy.check("teardown", ref, run.caller);
+  run.policy.check("destroy", ref, run.caller);
+  return remove(run, ref);
+}
+
+function writeOf({ state, types }: Run, step: Step, sent: ResourceDraft): Write {
   const stored = state.peek(step.ref);
   if (isStale(stored, step)) throw changedMeanwhile(step.ref);
   const verb = step.replaced === undefined ? "create" : "update";
@@ -191,34 +228,34 @@ async function put(run: Run, step: Step, sent: ResourceDraft): Promise<void> {
     protoSpec: new Uint8Array(sent.protoSpec),
     yamlSpec: types.some((each) => each.type === type) ? "" : sent.yamlSpec,
   };
-  await writeAsClient({ state, policy, caller }, verb, wanted, isKept ? base.phase : "running");
+  return { verb, wanted, expectedPhase: isKept ? base.phase : "running" };
 }
 
 /** Writes a resource with the authorization, validation, audit and history of a client's write. */
 export async function writeAsClient(
-  { state, policy, caller }: { state: State; policy: AccessPolicy; caller: Requester["caller"] },
-  verb: "create" | "update",
+  client: Client,
+  verb: Write["verb"],
   wanted: ResourceDraft,
   expectedPhase: Phase = "running",
 ): Promise<void> {
-  const pending = policy.prepare?.(verb, wanted, caller);
+  const pending = client.policy.prepare?.(verb, wanted, client.caller);
   if (pending !== undefined) await pending;
+  await submitWrite(client, { verb, wanted, expectedPhase });
+}
+
+function submitWrite(
+  { state, policy, caller }: Client,
+  { verb, wanted, expectedPhase }: Write,
+): Promise<void> {
   policy.check(verb, wanted.metadata, caller, wanted);
   const draft = policy.complete?.(wanted, caller) ?? wanted;
   const record = policy.record?.(verb, draft.metadata, caller, draft);
-  if (verb === "create") await state.create(draft);
-  else await state.update(draft, { expectedPhase });
-  record?.();
+  const write = verb === "create" ? state.create(draft) : state.update(draft, { expectedPhase });
+  return write.then(() => record?.());
 }
 
 /** Starts a deletion. The engine destroys the resource once its finalizers are removed. */
-async function remove({ state, policy, caller, signal }: Run, step: Step): Promise<void> {
-  const { ref } = step;
-  const stored = state.peek(ref);
-  if (stored === undefined) return;
-  if (isStale(stored, step)) throw changedMeanwhile(ref);
-  policy.check("teardown", ref, caller);
-  policy.check("destroy", ref, caller);
+async function remove({ state, policy, caller, signal }: Run, ref: Ref): Promise<void> {
   const [begun, finished] = (["teardown", "destroy"] as const).map((verb) =>
     policy.record?.(verb, ref, caller)
   );

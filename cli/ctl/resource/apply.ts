@@ -85,7 +85,11 @@ function usageOf(error: unknown, path: string): unknown {
 /** The result of applying one resource. */
 export type Outcome = "created" | "updated" | "unchanged";
 
-async function findStored(state: State, draft: ResourceDraft): Promise<RawResource | undefined> {
+/** The stored resource that a draft would replace. */
+export async function findStored(
+  state: State,
+  draft: ResourceDraft,
+): Promise<RawResource | undefined> {
   try {
     return await state.get(draft.metadata);
   } catch (error) {

@@ -8,7 +8,23 @@ import { TrialService } from "../../../proto/gen/batuta/trial_pb.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { applyChange } from "../plan/change_set.ts";
-import { applyDraft } from "./apply.ts";
+import { describeRef } from "../../../lib/cosi/state/rules.ts";
+import { inWriteOrder, isOrderedByDifference } from "../../../resources/templates/write_order.ts";
+import { applyDraft, findStored } from "./apply.ts";
+
+/** Sorts resources as the server sorts a change set. */
+export async function sortDrafts(
+  state: State,
+  drafts: readonly ResourceDraft[],
+): Promise<ResourceDraft[]> {
+  const stored = new Map<string, ResourceDraft | undefined>();
+  const changes = drafts.map((draft) => ({ ref: draft.metadata, draft }));
+  for (const { ref, draft } of changes.filter(({ ref }) => isOrderedByDifference(ref.type))) {
+    stored.set(describeRef(ref), await findStored(state, draft));
+  }
+  return inWriteOrder(changes, (ref) => stored.get(describeRef(ref))).flat()
+    .map(({ draft }) => draft);
+}
 
 /** Writes the resources in order and prints the results. The first error ends it. */
 export async function applyEach(state: State, drafts: readonly ResourceDraft[]): Promise<void> {

@@ -24,7 +24,7 @@ import { reportDiff } from "../plan/diff.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import { checkDryRun, type RiskOptions, warnOfRisks } from "../plan/risks.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
-import { applyEach, dryRunEach } from "./apply_each.ts";
+import { applyEach, dryRunEach, sortDrafts } from "./apply_each.ts";
 import type { Format } from "../output/formats.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 
@@ -65,7 +65,8 @@ export async function runApply(options: ApplyOptions): Promise<void> {
         if (!lacksChangeSets(error) || output !== undefined) throw error;
       }
     }
-    await (dryRun ? dryRunEach(channel, drafts) : applyEach(state, drafts));
+    const sorted = await sortDrafts(state, drafts);
+    await (dryRun ? dryRunEach(channel, sorted) : applyEach(state, sorted));
   });
 }
 

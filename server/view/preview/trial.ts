@@ -11,6 +11,8 @@ import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import { type Change, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
+import { describeRef } from "../../../lib/cosi/state/rules.ts";
+import { inWriteOrder } from "../../../resources/templates/write_order.ts";
 import { createDryRun, type DryRun, type DryRunOptions } from "../../api/dry_run.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { AcceptedChange, PreviewContext } from "./context.ts";
@@ -32,17 +34,22 @@ export type DecodedChange =
     readonly draft: ResourceDraft;
   };
 
+type NumberedChange = DecodedChange & { readonly index: number };
+
 /** An accepted change that needs a write. */
 export interface Step extends AcceptedChange {
   /** The content to write; `undefined` for a deletion. */
   readonly draft: ResourceDraft | undefined;
   /** The resource that the change replaces, after the earlier changes. */
   readonly replaced: RawResource | undefined;
+  /** Steps with the same number should share a commit. */
+  readonly commit: number;
 }
 
 /** The result of validating changes. */
 export interface Trial {
   readonly context: PreviewContext;
+  /** In the order in which they must be written. */
   readonly steps: readonly Step[];
   /** The targets of the accepted deletions. */
   readonly deletions: readonly Ref[];
@@ -66,7 +73,10 @@ export function tryChange(dryRun: DryRun, change: DecodedChange): string | Promi
   return change.verb === "delete" ? dryRun.delete(change.ref) : dryRun[change.verb](change.draft);
 }
 
-/** Validates each change as if the earlier ones were written. */
+/**
+ * Sorts the changes into their write order, and validates each as if the earlier ones were written.
+ * An invalid change is tried again after each later commit, because it may depend on one.
+ */
 export async function tryChanges(
   options: DryRunOptions,
   changes: readonly Change[],
@@ -96,27 +106,48 @@ export async function tryChanges(
     );
   };
   const [steps, deletions]: [Step[], Ref[]] = [[], []];
-  const refusals: { change: number; error: CodedError }[] = [];
-  const outcomes: string[] = [];
+  const errors = new Map<number, CodedError>();
+  const outcomes = changes.map(() => "refused");
   const versions: { ref?: Ref; version: number }[] = changes.map(() => ({ version: 0 }));
-  for (const [index, change] of changes.entries()) {
+  const check = async (index: number, work: () => void | Promise<void>): Promise<void> => {
     await pause();
     try {
-      const decoded = decodeChange(change);
-      const { ref, draft } = decoded;
+      await work();
+      errors.delete(index);
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      errors.set(index, error);
+    }
+  };
+  const decoded: NumberedChange[] = [];
+  for (const [index, change] of changes.entries()) {
+    await check(index, () => void decoded.push({ ...decodeChange(change), index }));
+  }
+  const invalid = new Map<string, NumberedChange>();
+  const attempt = async (change: NumberedChange, commit: number): Promise<void> => {
+    const { index, ref, draft } = change;
+    await check(index, async () => {
       const stored = filteredView.look(ref);
       versions[index] = { ref, version: typeof stored === "string" ? 0 : stored.metadata.version };
       const replaced = dryRun.overlay.peek(draft?.metadata ?? ref);
-      outcomes.push(await run(dryRun, decoded));
+      outcomes[index] = await run(dryRun, change);
       if (draft === undefined) deletions.push(ref);
-      if (outcomes[index] === "unchanged") continue;
-      steps.push({ index, ref, draft: draft && dryRun.withRunAs(draft), replaced });
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      outcomes.push("refused");
-      if (refusals.length < MAX_PROBLEMS) refusals.push({ change: index, error });
+      if (outcomes[index] === "unchanged") return;
+      steps.push({ index, ref, draft: draft && dryRun.withRunAs(draft), replaced, commit });
+    });
+    if (errors.get(index)?.code === "invalidArgument") invalid.set(describeRef(ref), change);
+    else invalid.delete(describeRef(ref));
+  };
+  for (const [commit, group] of inWriteOrder(decoded, (ref) => state.peek(ref)).entries()) {
+    let accepted = steps.length;
+    for (const change of group) await attempt(change, commit);
+    while (steps.length > accepted) {
+      accepted = steps.length;
+      for (const change of [...invalid.values()]) await attempt(change, commit);
     }
   }
+  const refusals = [...errors].sort(([a], [b]) => a - b).slice(0, MAX_PROBLEMS)
+    .map(([change, error]) => ({ change, error }));
   const context = { before: state, after: dryRun.overlay, made: steps, filteredView, nowMs, pause };
   return { context, steps, deletions, refusals, outcomes, versions };
 }

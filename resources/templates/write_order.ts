@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The order in which the changes of one request are written. Controllers act between two writes,
+ * and the server may crash there, so a change follows every change that guards or configures it.
+ *
+ * @module
+ */
+
+import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
+import { isSameBytes } from "../../lib/base/bytes.ts";
+import type { Ref, ResourceType } from "../../lib/cosi/resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { EtcdBackupS3Config } from "../backup/backup_store.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { ClusterTemplateRecord } from "../cluster/handover.ts";
+import { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
+import { isMove } from "../cluster/node_move_rules.ts";
+import { ConfigPatch } from "../config/config_patch.ts";
+import { ConfigSecret } from "../config/config_secret.ts";
+import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
+import { KubernetesRelease } from "../kubernetes/kubernetes_release.ts";
+import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
+} from "../labels.ts";
+import { MachineInstallDiskConfig } from "../machine/installation.ts";
+import { MachineClass, MachineLabel } from "../machine/machine.ts";
+import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
+import { NotificationSilence } from "../notifications/notifications.ts";
+import { InfraProvider } from "../provider/infra_provider.ts";
+import { RiskAcknowledgement } from "../risk/risk.ts";
+import { hasChanged } from "../rules.ts";
+import { ClusterSite } from "../site/site.ts";
+import { ExtensionsConfiguration } from "../talos/extensions.ts";
+import { KernelArgs } from "../talos/kernel_args.ts";
+import { keyOf } from "./existing.ts";
+import { recordDraft, recordOf } from "./record.ts";
+
+const STAGES = [
+  // These three change no machine, and later changes refer to them.
+  "server",
+  "new cluster",
+  "prerequisite",
+  "guard",
+  "configuration",
+  "version",
+  "machine selection",
+  "move",
+  "membership",
+  "guard removal",
+  "other",
+] as const;
+
+type Stage = typeof STAGES[number];
+
+/** A write, or without a draft a deletion. */
+export interface PendingChange {
+  readonly ref: Ref;
+  readonly draft: ResourceDraft | undefined;
+}
+
+type StageOfWrite = (draft: ResourceDraft, stored: ResourceDraft | undefined) => Stage;
+
+/** A malformed spec reads as empty here. Validation refuses it. */
+function specsOf<S extends DescMessage>(
+  { schema }: { readonly schema: S },
+  ...drafts: readonly (ResourceDraft | undefined)[]
+): (MessageShape<S> | undefined)[] {
+  return drafts.map((draft) => {
+    try {
+      return draft && fromBinary(schema, draft.protoSpec);
+    } catch {
+      return undefined;
+    }
+  });
+}
+
+function has(key: string, { metadata }: ResourceDraft): boolean {
+  return Object.hasOwn(metadata.annotations, key);
+}
+
+const stageOfCluster: StageOfWrite = (draft, stored) => {
+  if (stored === undefined) return "new cluster";
+  if (has(ANNOTATION_CLUSTER_LOCKED, draft)) return "guard";
+  if (has(ANNOTATION_CLUSTER_LOCKED, stored)) return "guard removal";
+  const [next, now] = specsOf(Cluster, draft, stored)
+    .map((spec) => [spec?.talosVersion, spec?.kubernetesVersion]);
+  return hasChanged(now, next) ? "version" : "guard";
+};
+
+const stageOfSet: StageOfWrite = (draft, stored) => {
+  const [next, now] = specsOf(MachineSet, draft, stored)
+    .map((spec) => spec?.machineAllocation ?? spec?.machineClass);
+  if (stored !== undefined && !hasChanged(now, next)) return "guard";
+  return next === undefined ? "prerequisite" : "membership";
+};
+
+const stageOfNode: StageOfWrite = (draft, stored) => {
+  if (isMove(stored?.metadata, draft.metadata)) return "move";
+  if (stored?.metadata.phase !== "running") return "membership";
+  const [next, now] = [draft, stored].map((each) => each.metadata.annotations[ANNOTATION_REPLACE]);
+  if (next !== now) return "membership";
+  const unlocks = has(ANNOTATION_MACHINE_LOCKED, stored) && !has(ANNOTATION_MACHINE_LOCKED, draft);
+  return unlocks ? "guard removal" : "guard";
+};
+
+const stageOfMaintenance: StageOfWrite = (draft, stored) => {
+  const [next, now] = specsOf(ClusterMaintenance, draft, stored);
+  return now?.pause !== undefined && next?.pause === undefined ? "guard removal" : "guard";
+};
+
+/** A template's record gains entries first and loses them last, so an interrupted sync loses none. */
+const stageOfRecord: StageOfWrite = (draft, stored) => {
+  const entries = specsOf(ClusterTemplateRecord, draft, stored).flatMap((spec) =>
+    spec?.entries ?? []
+  );
+  const union = recordDraft(draft.metadata.id, recordOf(entries));
+  return isSameBytes(union.protoSpec, draft.protoSpec) ? "prerequisite" : "other";
+};
+
+type Row = readonly [type: ResourceType, write: Stage | StageOfWrite, deletion: Stage];
+
+const ROWS: readonly Row[] = [
+  [EtcdBackupS3Config, "server", "other"],
+  [InfraProvider, "server", "other"],
+  [KubernetesRelease, "server", "other"],
+  [Cluster, stageOfCluster, "membership"],
+  [ClusterTemplateRecord, stageOfRecord, "other"],
+  [ClusterMaintenance, stageOfMaintenance, "guard removal"],
+  [KubernetesHealthCheck, "guard", "guard removal"],
+  [NotificationSilence, "guard", "other"],
+  [RiskAcknowledgement, "guard", "guard"],
+  [ConfigSecret, (_, stored) => stored ? "configuration" : "prerequisite", "other"],
+  [ConfigPatch, "configuration", "configuration"],
+  [ClusterSite, "configuration", "configuration"],
+  [ExtensionsConfiguration, "configuration", "configuration"],
+  [KernelArgs, "configuration", "configuration"],
+  [MachineInstallDiskConfig, "configuration", "configuration"],
+  [KubernetesManifestGroup, "configuration", "other"],
+  [MachineClass, (_, stored) => stored ? "machine selection" : "prerequisite", "other"],
+  [MachineLabel, "machine selection", "machine selection"],
+  [MachineSet, stageOfSet, "membership"],
+  [MachineSetNode, stageOfNode, "membership"],
+];
+
+const ROW_OF_TYPE = new Map(ROWS.map((row) => [row[0].type, row]));
+
+/** Whether {@linkcode inWriteOrder} reads the stored resources of a type. */
+export function isOrderedByDifference(type: string): boolean {
+  return typeof ROW_OF_TYPE.get(type)?.[1] === "function";
+}
+
+function stageOf({ ref, draft }: PendingChange, stored: ResourceDraft | undefined): Stage {
+  const [, write = "other", deletion = "other"] = ROW_OF_TYPE.get(ref.type) ?? [];
+  if (draft === undefined) return deletion;
+  return typeof write === "string" ? write : write(draft, stored);
+}
+
+/**
+ * Versions share the commit of the configuration, so that a machine gets both in one upgrade, and a
+ * Cluster's guards are not late. So do moves, because patches may follow a machine to its new set,
+ * and with them all memberships, because the old set would otherwise refill.
+ */
+function commitsOf<T>(stages: readonly T[][]): T[][] {
+  const hasMoves = stages[STAGES.indexOf("move")]?.length !== 0;
+  const start = STAGES.indexOf("configuration");
+  const end = STAGES.indexOf(hasMoves ? "membership" : "version") + 1;
+  return [...stages.slice(0, start), stages.slice(start, end).flat(), ...stages.slice(end)]
+    .filter((changes) => changes.length > 0);
+}
+
+/**
+ * Sorts changes into groups, each of which should be one commit. Changes of one resource keep their
+ * order. No change passes the re-creation of a deleted resource, because the deletion of a cluster
+ * or a set would take that change with it.
+ */
+export function inWriteOrder<T extends PendingChange>(
+  changes: readonly T[],
+  findStored: (ref: Ref) => ResourceDraft | undefined,
+): T[][] {
+  const commits: T[][] = [];
+  const earlier = new Map<string, { draft: ResourceDraft | undefined; rank: number }>();
+  let stages = STAGES.map((): T[] => []);
+  for (const change of changes) {
+    const key = keyOf(change.ref);
+    const last = earlier.get(key);
+    let rank = STAGES.indexOf(stageOf(change, last ? last.draft : findStored(change.ref)));
+    if (last !== undefined && last.rank > rank) {
+      if (last.draft !== undefined) rank = last.rank;
+      else {
+        commits.push(...commitsOf(stages));
+        stages = STAGES.map(() => []);
+        for (const each of earlier.values()) each.rank = 0;
+      }
+    }
+    stages[rank]?.push(change);
+    earlier.set(key, { draft: change.draft, rank });
+  }
+  return [...commits, ...commitsOf(stages)];
+}
