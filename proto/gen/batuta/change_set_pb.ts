@@ -438,7 +438,10 @@ export const ApplyChangesReplySchema: GenMessage<ApplyChangesReply> = /*@__PURE_
 /**
  * Plans and applies a set of creates, updates and deletions.
  *
- * Changes run in the given order. A resource that already has the requested content, and the
+ * The server orders the changes: guards and configuration first, versions and memberships last.
+ * Changes of one resource keep their order, and replies list the changes as they were given.
+ *
+ * A resource that already has the requested content, and the
  * deletion of a resource that is gone or being deleted, are "unchanged" and not written. An
  * interrupted change set can therefore be sent again.
  *
