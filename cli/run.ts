@@ -18,6 +18,7 @@ import {
 import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 import { findPlatformRefusal, HOST } from "./platform.ts";
+import { refuseRepeatedTargets } from "./repeated_option.ts";
 import { prepareTerminal } from "./terminal.ts";
 
 /** The loader of each subcommand, by name. It receives the next word of the command line. */
@@ -59,6 +60,7 @@ export async function runSubcommand(
   }
   for (const command of commands) program.addCommand(command);
   inheritExit(program);
+  refuseRepeatedTargets(program);
   try {
     await program.parseAsync([...args], { from: "user" });
   } catch (error) {
