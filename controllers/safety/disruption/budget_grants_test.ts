@@ -34,6 +34,8 @@ function granted(...candidates: Candidate[]): Partial<BudgetFacts> {
 }
 
 const A = granted(candidate("a"));
+const DRAINED = { purpose: Purpose.DRAIN };
+const ROLLING = { ...REMOVAL, leaving: { set: "s", limit: 1 } };
 
 const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>, string]>> = {
   "continues a drain after the window has closed and the checks fail": [
@@ -45,6 +47,31 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     [candidate("a", { ...DRAIN, ...REMOVAL })],
     { ...granted(candidate("a", REMOVAL)), ...FAILED_JOB },
     "a",
+  ],
+  "removes a drained machine before one that waits for its share of the budget": [
+    [candidate("a", ROLLING), candidate("b", { ...ROLLING, sinceMs: 1 })],
+    granted(candidate("b", DRAINED)),
+    `b a:${FULL}`,
+  ],
+  "applies the delete strategy to machines that are drained already": [
+    [candidate("a", { ...ROLLING, ...FREE }), candidate("b", { ...ROLLING, ...FREE })],
+    granted(candidate("a", DRAINED), candidate("b", DRAINED)),
+    `a b b:${WAITS}`,
+  ],
+  "does not let a drained machine wait for a removal that waits for it": [
+    [candidate("a", ROLLING), candidate("b", { ...ROLLING, ...DRAIN })],
+    granted(candidate("a", DRAINED), candidate("b", REMOVAL)),
+    `a b b:${WAITS}`,
+  ],
+  "continues two removals, although the delete strategy has become stricter": [
+    ["a", "b"].map((id) => candidate(id, { ...ROLLING, ...FREE, ...DRAIN })),
+    granted(candidate("a", REMOVAL), candidate("b", REMOVAL)),
+    "a b",
+  ],
+  "applies the delete strategy to each machine set separately": [
+    ["a", "b"].map((set) => candidate(set, { ...REMOVAL, ...FREE, leaving: { set, limit: 1 } })),
+    {},
+    "a b",
   ],
   "holds no operation that has started": [[candidate("a", { hasStarted: true, ...CLOSED })], {
     down: ["c"],

@@ -237,23 +237,15 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
     return isGranted ? undefined : whyNotItsTurn(candidate, others, ledger);
   }
   if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
-  if (!isGranted) {
-    // Disconnected machines leave their set's queue together, and may all come back.
-    const { set, limit = Infinity } = candidate.leaving ?? {};
-    const leaving = others.map(({ machine }) => machine).filter((id) =>
-      candidateOf.get(id)?.leaving?.set === set
+  // The quorum checks do not see a control plane that has a grant and has not gone down yet.
+  const plane = !isGranted && candidate.isControlPlane &&
+    others.find(({ machine, purpose }) =>
+      candidateOf.get(machine)?.isControlPlane && !down.includes(machine) &&
+      (isLimited || purpose === Purpose.REBOOT)
     );
-    if (leaving.length >= limit) return WaitingForDisruptionBudget(leaving);
-    // The quorum checks do not see a control plane that has a grant and has not gone down yet.
-    const plane = candidate.isControlPlane &&
-      others.find(({ machine, purpose }) =>
-        candidateOf.get(machine)?.isControlPlane && !down.includes(machine) &&
-        (isLimited || purpose === Purpose.REBOOT)
-      );
-    if (plane) {
-      const isLasting = plane.purpose === Purpose.DRAIN;
-      return (isLasting ? DisruptionBudgetExhausted : WaitingForDisruptionBudget)([plane.machine]);
-    }
+  if (plane) {
+    const isLasting = plane.purpose === Purpose.DRAIN;
+    return (isLasting ? DisruptionBudgetExhausted : WaitingForDisruptionBudget)([plane.machine]);
   }
 
   const isInProgress = (machine: string): boolean => {
@@ -262,7 +254,7 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   };
   const unavailable = [...new Set([...others.map(({ machine }) => machine), ...down])]
     .filter(isOther);
-  if (fits(candidate, unavailable, ledger)) return undefined;
+  if (fits(candidate, unavailable, ledger)) return whyOverDeleteStrategy(candidate, others, ledger);
   // A machine with a grant stops for a machine that has failed, and for earlier grants: its own may
   // date from a time when it was broken, or their machines were locked.
   const order = [...grants.keys()];
@@ -275,6 +267,22 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   return fits(candidate, lasting, ledger)
     ? WaitingForDisruptionBudget(unavailable.filter(isInProgress))
     : DisruptionBudgetExhausted(lasting);
+}
+
+/** A machine that another operation has drained counts only once its removal is admitted. */
+function whyOverDeleteStrategy(
+  { machine, leaving }: Candidate,
+  others: readonly DisruptionGrant[],
+  { grants, candidateOf }: Ledger,
+): Reason | undefined {
+  if (leaving === undefined || admits(grants.get(machine), Purpose.REMOVAL)) return undefined;
+  const busy = others.filter((other) => admits(other, Purpose.REMOVAL))
+    .map((other) => other.machine).filter((id) =>
+      candidateOf.get(id)?.leaving?.set === leaving.set
+    );
+  return busy.length < leaving.limit
+    ? undefined
+    : DisruptionReason.WaitingForDisruptionBudget(busy);
 }
 
 /** A machine without a failure domain shares it with no other. */
