@@ -5,15 +5,10 @@
 import { isMap, isScalar, parseDocument } from "yaml";
 import { usageError } from "./usage.ts";
 
-/**
- * Sets the values by their dotted paths, such as `vault.addr`. `undefined` values are skipped.
- *
- * @param comments The lines to write above some of the keys.
- */
+/** Sets the values by their dotted paths, such as `vault.addr`. `undefined` values are skipped. */
 export function setConfigKeys(
   text: string,
   values: Readonly<Record<string, unknown>>,
-  comments: Readonly<Record<string, string>> = {},
 ): string {
   const entries = Object.entries(values).filter(([, value]) => value !== undefined);
   if (entries.length === 0) return text;
@@ -30,7 +25,6 @@ export function setConfigKeys(
       if (!isMap(section)) throw usageError(`Cannot set ${path}: it is not inside a mapping`);
       const isLast = at === keys.length - 1;
       const key = document.createNode(name);
-      if (isLast && comments[path]) key.commentBefore = ` ${comments[path]}`;
       key.spaceBefore = at === 0 && !isLast;
       const present = section.get(name, true) as unknown;
       const isEmpty = present === undefined || isScalar(present) && present.value === null;

@@ -30,6 +30,7 @@ import type { Config } from "./config/parse_config.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground, startReconcilers, untilStored } from "./start/context.ts";
+import { applyDefaults } from "./start/defaults.ts";
 import { startKms } from "./start/kms.ts";
 import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
@@ -122,6 +123,7 @@ export async function startServer(
   signal?.addEventListener("abort", cancelStart, { once: true });
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
+  for (const reason of config.notices) log.warn("configuration notice", { reason });
   const { caBundle } = config.outbound;
   if (caBundle) cleanup.use(trustCaBundle(caBundle, log));
   const registry = createRegistry();
@@ -168,14 +170,14 @@ export async function startServer(
 }
 
 async function startParts(
-  context: Context,
+  initial: Context,
   isRestored: boolean,
 ): Promise<Omit<Server, "failed" | "close"> & Pick<ApiPort, "finishCalls">> {
+  const markActive = processMetrics(initial.registry);
+  const apiPort = await openApiPort(initial);
+  const { state, backend, report, early } = await startState(initial, apiPort, isRestored);
+  const context = await applyDefaults(initial, state);
   const { config, log } = context;
-  for (const reason of config.notices) log.warn("configuration notice", { reason });
-  const markActive = processMetrics(context.registry);
-  const apiPort = await openApiPort(context);
-  const { state, backend, report, early } = await startState(context, apiPort, isRestored);
   markActive();
   // Starts after the state, which holds the last confirmed time.
   const ntpPort = startNtp(context);

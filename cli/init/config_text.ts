@@ -7,8 +7,7 @@ import { join } from "node:path";
 import { classifyHost } from "../../lib/lang/config/address.ts";
 import { DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 import { formatHostPort } from "../../lib/lang/host_port.ts";
-import { RECOMMENDED_SETTINGS } from "../../resources/system/recommended_settings.ts";
-import { setConfigKeys } from "../config_edit.ts";
+import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
 import { type Layout, SCHEMA_FILE } from "./layout.ts";
 import type { Settings } from "./settings.ts";
 
@@ -83,9 +82,13 @@ export function renderConfig(
   };
   const list = (keys: readonly string[]): string =>
     keys.map((key) => `\n    - ${key}`).join("") || " []";
-  const text = `# yaml-language-server: $schema=./${SCHEMA_FILE}
+  return `# yaml-language-server: $schema=./${SCHEMA_FILE}
 # The configuration of the Batuta server. The manual's configuration reference lists all keys.
 # After a change, run "batuta serve --config FILE --check-config" and restart the server.
+
+# The recommended values of this release apply to every key that this file does not set: scheduled
+# backups, deletion protection, strict drains, automatic rollback and more.
+defaults: "${LATEST_DEFAULTS}"
 
 # Machines join here. The address becomes part of their images, so it is hard to change later.
 machineApiAdvertisedUrl: ${scalar(`${settings.acme ? "https" : "grpc"}://${at(PORTS.join)}`)}
@@ -119,9 +122,8 @@ ${imagesText(settings)}
 
 # The location of all backups, of the clusters' etcd and of the server itself.
 etcdBackup:
-  folder: ${scalar(layout.backups)}
   # A bucket replaces the folder as soon as you set one with "batuta ctl backup bucket".
-  preferS3: true
+  folder: ${scalar(layout.backups)}
   # The private half of a recovery key opens the backups of etcd without the server.
   recoveryKeys:${list(recoveryKeys.etcd)}
 
@@ -129,9 +131,4 @@ serverBackup:
   # The private half of a recovery key restores this server on a new host.
   recoveryKeys:${list(recoveryKeys.server)}
 `;
-  return setConfigKeys(
-    text,
-    Object.fromEntries(RECOMMENDED_SETTINGS.map(({ key, value }) => [key, value])),
-    Object.fromEntries(RECOMMENDED_SETTINGS.map(({ key, effect }) => [key, effect])),
-  );
 }

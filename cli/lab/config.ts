@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { reservePort } from "../../lib/base/port.ts";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
 import type { DistributionId } from "../../lib/lang/distribution.ts";
+import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
 
 /** The directory and the server configuration of a lab. */
 export interface LabSetup {
@@ -54,16 +55,6 @@ async function findDictionary(): Promise<string | undefined> {
   return undefined;
 }
 
-const RISKS = {
-  requireAcknowledgement: true,
-  confirmDisruptions: true,
-  canaryReboots: true,
-  automaticRollback: true,
-  strictDisruptions: true,
-  rolloutWaves: true,
-  stagedGitUpgrades: true,
-};
-
 /** Creates the lab's directory and its server configuration. */
 export async function prepareLab(
   { state, apiBind, logLevel, download = true, auth = false, tls, distribution, browserOrigin }: {
@@ -88,6 +79,7 @@ export async function prepareLab(
     : await loadOrCreatePorts(directory);
   // JSON is valid YAML, and it escapes any special characters in paths.
   const document = JSON.stringify({
+    defaults: LATEST_DEFAULTS,
     machineApiAdvertisedUrl: `grpc://127.0.0.1:${provision}`,
     api: {
       bindAddress: apiBind ?? DEFAULT_API_BIND,
@@ -115,8 +107,11 @@ export async function prepareLab(
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
     kms: { enabled: true },
-    risks: RISKS,
-    etcdBackup: { folder: join(directory, "backups") },
+    // A lab's clusters are disposable, and it offers only the versions that it can run.
+    risks: { deletionProtection: false },
+    etcdBackup: { folder: join(directory, "backups"), defaultInterval: "0s" },
+    serverBackup: { interval: "0s" },
+    kubernetesReleases: { discover: false },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {
       download,

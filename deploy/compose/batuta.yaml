@@ -6,6 +6,9 @@ wireguard:
 api:
   bindAddress: 0.0.0.0:8443
   advertisedUrl: https://batuta.example.org:8443
+# A new server gets the recommended values of its release, such as backups and automatic rollback.
+# An existing server keeps its own, until you name a release here: docs/install/defaults.md
+defaults: auto
 auth:
   enabled: true
 state:
@@ -14,6 +17,6 @@ state:
 imageFactory:
   baseUrl: https://factory.talos.dev
   # Clusters may use these versions, with every compatible Talos release of the factory.
-  kubernetesVersions: ["1.34.1", "1.35.0"]
+  kubernetesVersions: ["1.34.1", "1.35.0", "1.36.3"]
 etcdBackup:
   folder: /var/lib/batuta/backups

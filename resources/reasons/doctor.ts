@@ -68,7 +68,7 @@ export const DoctorReason = defineReasons({
     "Upgrade Batuta.",
   ),
   RecommendedSettingOff: finding(
-    "The server lacks a safer setting that `batuta init` turns on for new servers.",
-    "Set the key on the server's host, and restart the server.",
+    "The server lacks a safer setting that the key `defaults` turns on for new servers.",
+    "Set the key and restart the server. With Compose, edit batuta.yaml on the host; with Helm, the value config.",
   ),
 });

@@ -1,73 +1,98 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The safer settings that are off by default, because they could disturb an existing server.
- * `batuta init` turns on each of them, and `batuta ctl doctor` reports each that a server lacks.
+ * The values that the configuration key `defaults` selects. Each is off without that key, because
+ * it could disturb an existing server. None may change a running machine by being turned on.
  *
  * @module
  */
+
+/** The release whose defaults a new installation gets. */
+export const LATEST_DEFAULTS = "0.5";
+
+/** The sets of defaults, oldest first. Each includes the earlier ones; a released set never changes. */
+export const DEFAULTS_RELEASES = ["none", LATEST_DEFAULTS] as const;
+
+export type DefaultsRelease = typeof DEFAULTS_RELEASES[number];
 
 /** A key of the server configuration. It counts as on if it has any value but false or empty. */
 export interface RecommendedSetting {
   readonly key: string;
   readonly value: boolean | number | string;
+  readonly since: DefaultsRelease;
   /** One sentence about what the setting does. */
   readonly effect: string;
-  /** A server with `registry.offline` does not need it. */
-  readonly needsInternet?: true;
-  /** A server whose state is in memory has no key, and refuses the setting. */
-  readonly needsStateKey?: true;
+  /** Whether a server has a use for the setting, judged by the other keys in its file. */
+  readonly appliesTo?: (valueOf: (key: string) => unknown) => boolean;
 }
 
 /** All recommended settings. */
 export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   key: "risks.requireAcknowledgement",
   value: true,
+  since: "0.5",
   effect: "A change that may strand a machine or destroy data waits for an acknowledgement.",
 }, {
   key: "risks.confirmDisruptions",
   value: true,
+  since: "0.5",
   effect: "On a terminal, every command asks before it reboots a machine or deletes data.",
 }, {
   key: "risks.deletionProtection",
   value: true,
+  since: "0.5",
   effect: 'A cluster can be deleted only after "batuta ctl cluster set --deletion-protection off".',
 }, {
   key: "risks.canaryReboots",
   value: true,
+  since: "0.5",
   effect: "One machine is rebooted to test a change that shows only at the next boot.",
 }, {
   key: "risks.automaticRollback",
   value: true,
+  since: "0.5",
   effect: "A machine that a config patch has broken gets its earlier patches back.",
 }, {
   key: "risks.strictDisruptions",
   value: true,
+  since: "0.5",
   effect: "One machine of a cluster is down at a time, and every reboot is preceded by a drain.",
 }, {
   key: "risks.rolloutWaves",
   value: true,
+  since: "0.5",
   effect: "A change that needs no reboot reaches one worker first, then the others in waves.",
 }, {
   key: "risks.stagedGitUpgrades",
   value: true,
+  since: "0.5",
   effect: "Newer versions in a git source reach one cluster first, then the others in waves.",
 }, {
   key: "machineStore.encrypt",
   value: true,
+  since: "0.5",
   effect: "The state key encrypts new events and kernel logs, which may contain secrets.",
-  needsStateKey: true,
+  appliesTo: (valueOf) => valueOf("state.kind") !== "memory",
 }, {
   key: "kubernetesReleases.discover",
   value: true,
+  since: "0.5",
   effect: "New Kubernetes releases are offered when the registry has their images.",
-  needsInternet: true,
+  appliesTo: (valueOf) => valueOf("registry.offline") !== true,
 }, {
   key: "etcdBackup.defaultInterval",
   value: "6h",
+  since: "0.5",
   effect: "The etcd of every cluster without a schedule of its own is backed up this often.",
+}, {
+  key: "etcdBackup.preferS3",
+  value: true,
+  since: "0.5",
+  effect: "Backups go to a bucket instead of etcdBackup.folder as soon as one is set.",
+  appliesTo: (valueOf) => valueOf("etcdBackup.folder") !== undefined,
 }, {
   key: "serverBackup.interval",
   value: "1h",
+  since: "0.5",
   effect: "The server backs up its own state, configuration and keys this often.",
 }];

@@ -12,6 +12,7 @@ import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import { ACME } from "./acme_section.ts";
 import { AUDIT } from "./audit_section.ts";
 import { parseBrowserOrigin } from "./browser_origin.ts";
+import { DEFAULTS } from "./defaults.ts";
 import { DISCOVERY } from "./discovery_section.ts";
 import { NTP } from "./ntp_section.ts";
 import { ETCD_BACKUP } from "./etcd_backup_section.ts";
@@ -88,6 +89,7 @@ const TALOS_VERSION = section({
 
 /** The whole document. */
 export const DOCUMENT = section({
+  defaults: DEFAULTS,
   machineApiAdvertisedUrl: requiredKey({
     syntax: "grpc://host:port",
     doc:

@@ -10,7 +10,7 @@ import {
   parseText,
   parseTimeSpan,
 } from "../../lib/lang/config/values.ts";
-import { flag, recoveryKeys } from "./keys.ts";
+import { flag, recoveryKeys, schedule } from "./keys.ts";
 
 function kept(fallback: number, doc: string) {
   return key({ syntax: "number", fallback, doc, parse: parseIntegerInRange(0, 100_000) });
@@ -33,11 +33,7 @@ export const ETCD_BACKUP = section({
   recoveryKeys: recoveryKeys(
     "Public age keys whose owners can decrypt etcd backups without the server.",
   ),
-  defaultInterval: optionalKey({
-    syntax: "duration",
-    doc: "Backup interval of every cluster that has no schedule of its own.",
-    parse: parseTimeSpan(1000, 'at least "1s"'),
-  }),
+  defaultInterval: schedule("Backup interval of every cluster that has no schedule of its own."),
   minimumInterval: key({
     syntax: "duration",
     fallback: "1h",

@@ -3,12 +3,29 @@
 /** Shorthands for common kinds of configuration keys. @module */
 
 import { key, list, optionalKey, requiredKey, type Schema } from "../../lib/lang/config/schema.ts";
-import { parseBind, parseFlag, parseKeyLocation, parseText } from "../../lib/lang/config/values.ts";
+import {
+  parseBind,
+  parseFlag,
+  parseKeyLocation,
+  parseText,
+  parseTimeSpan,
+} from "../../lib/lang/config/values.ts";
 import type { HostPort } from "../../lib/lang/host_port.ts";
 
 /** A boolean key. */
 export function flag(fallback: boolean, doc: string): Schema<boolean> {
   return key({ syntax: "true, false", fallback, doc, parse: parseFlag });
+}
+
+/** The interval of a schedule in ms. `0s` is no schedule, also where `defaults` would give one. */
+export function schedule(doc: string): Schema<number | undefined> {
+  const parse = parseTimeSpan(1000, 'at least "1s", or "0s" for no schedule');
+  return optionalKey<number | undefined>({
+    syntax: "duration",
+    doc: `${doc} \`0s\` turns the schedule off.`,
+    parse: (value) =>
+      typeof value === "string" && /^0[smhd]$/.test(value) ? { ok: undefined } : parse(value),
+  });
 }
 
 /** A listen address. */

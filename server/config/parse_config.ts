@@ -8,6 +8,13 @@ import { readConfigText } from "../../lib/lang/config/read.ts";
 import type { Distribution, InstallerTemplate } from "../../lib/lang/distribution.ts";
 import { installerTemplateOf } from "../../lib/lang/template/installer.ts";
 import type { HostPort } from "../../lib/lang/host_port.ts";
+import type { Schema } from "../../lib/lang/config/schema.ts";
+import {
+  selectDefaults,
+  type SelectedDefaults,
+  type StoredDefaults,
+  withSettings,
+} from "./defaults.ts";
 import { resolveDistribution } from "./distribution_keys.ts";
 import { type ConfigDocument, DOCUMENT } from "./document.ts";
 import { checkRules, type PartialDocument } from "./rules.ts";
@@ -26,8 +33,11 @@ type StateSettings = Omit<ConfigDocument["state"], "kind" | "boltdb"> & {
   readonly kind: Exclude<ConfigDocument["state"]["kind"], "boltdb">;
 };
 
+type DocumentWithDefaults = ConfigDocument & { readonly recommended: SelectedDefaults };
+
 /** A validated configuration with derived defaults. */
-export interface Config extends Omit<ConfigDocument, "talosVersions" | "state" | "imageFactory"> {
+export interface Config
+  extends Omit<DocumentWithDefaults, "talosVersions" | "state" | "imageFactory"> {
   readonly state: StateSettings;
   readonly imageFactory: Omit<ConfigDocument["imageFactory"], "baseUrl" | "installerImage"> & {
     readonly baseUrl: string;
@@ -55,21 +65,27 @@ export interface Config extends Omit<ConfigDocument, "talosVersions" | "state" |
 /**
  * Reads a configuration document.
  *
+ * @param stored Without it, `defaults: auto` is read as for a new state.
  * @throws CodedError `invalidArgument` that names every violation with path, value and rule; its
  *   details hold them as `violations`.
  */
-export function parseConfig(text: string): Config {
+export function parseConfig(text: string, stored?: StoredDefaults): Config {
+  const read: Schema<DocumentWithDefaults>["read"] = (source, path, report) => {
+    const recommended = selectDefaults(source, stored);
+    const document = DOCUMENT.read(withSettings(source, recommended.applied), path, report);
+    return document && { ...document, recommended };
+  };
   return complete(
     readConfigText(
       text,
-      DOCUMENT,
+      { ...DOCUMENT, read },
       (document, source, report) => checkRules(document as PartialDocument, source, report),
     ),
     text,
   );
 }
 
-function complete(document: ConfigDocument, text: string): Config {
+function complete(document: DocumentWithDefaults, text: string): Config {
   const { advertisedEndpoint, advertisedEndpoints } = document.wireguard;
   const { imageFactory } = document;
   const { pxeBaseUrl } = imageFactory;

@@ -30,6 +30,7 @@ import { ANNOTATION_SOURCE_URL } from "../../resources/labels.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
+import { listMissingKeys } from "../config/defaults.ts";
 import type { Config } from "../config/parse_config.ts";
 import {
   imageSourceAnnotations,
@@ -78,6 +79,16 @@ export async function seedState(
   options: SeedOptions,
 ): Promise<ServerMaterial> {
   refuseFactoryChange(state, config);
+  const { risks, recommended } = config;
+  // Precedes the identity: a state with an identity and no recorded defaults is an older server's.
+  await putResource(state, RiskPolicy, {
+    id: RISK_POLICY_ID,
+    spec: {
+      ...risks,
+      defaults: recommended.release,
+      missingSettings: listMissingKeys(recommended),
+    },
+  });
   const { initial, current } = await seedJoinToken(state, config, options.random);
   const keys = await seedIdentity(state, config, initial, options.random);
   await seedConnection(state, config, current, options.joinUrls);
@@ -108,7 +119,6 @@ export async function seedState(
       backendApiVersion: config.api.clientApiVersion,
     },
   });
-  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: config.risks });
   await seedTalosVersions(state, config);
   await seedMedia(state);
   await seedSite(state, config);

@@ -12,7 +12,6 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { RECOMMENDED_SETTINGS } from "../../../resources/system/recommended_settings.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { parseConfig } from "../../config/parse_config.ts";
 import { diagnose } from "./diagnose.ts";
@@ -44,9 +43,10 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   const { run, find } = await setUp();
   deepStrictEqual(
     (await find("RecommendedSettingOff")).flatMap(({ commands }) => commands),
-    RECOMMENDED_SETTINGS.map(({ key, value }) =>
-      `batuta configure --config '/a b/batuta.yaml' ${key}=${value}`
-    ),
+    [
+      "batuta configure --config '/a b/batuta.yaml' defaults=0.5 --dry-run",
+      "batuta configure --config '/a b/batuta.yaml' defaults=0.5",
+    ],
   );
   const expiries = () =>
     [
@@ -70,14 +70,20 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   match(skipped.join(), /server's backups.*notification.*configuration/);
 });
 
-Deno.test("diagnose() recommends encrypted machine logs only to a server with a state key", async () => {
+Deno.test("diagnose() names the protections that a file omits or turns off", async () => {
   const { config, find } = await setUp();
-  const recommends = async (kind: "memory" | "sqlite") =>
-    (await find("RecommendedSettingOff", {
-      config: { ...config, state: { ...config.state, kind } },
-    }))
-      .some(({ message }) => message.includes("machineStore.encrypt"));
-  deepStrictEqual([await recommends("sqlite"), await recommends("memory")], [true, false]);
+  const messagesWith = async (keys: object) => {
+    const text = JSON.stringify({ ...JSON.parse(config.text.reveal()), ...keys });
+    const found = await find("RecommendedSettingOff", { config: parseConfig(text) });
+    return found.map(({ message }) => message).join();
+  };
+  match(await messagesWith({}), /risks.automaticRollback, .*machineStore.encrypt/);
+  ok(!(await messagesWith({ state: { kind: "memory" } })).includes("machineStore.encrypt"));
+  strictEqual(await messagesWith({ defaults: "0.5" }), "");
+  strictEqual(
+    await messagesWith({ defaults: "0.5", serverBackup: { interval: "0s" } }),
+    "serverBackup.interval is off",
+  );
 });
 
 Deno.test("diagnose() reports a recovery key that does not open the server's backups", async () => {
