@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disruption.proto.
  */
 export const file_batuta_disruption: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZGlzcnVwdGlvbi5wcm90bxIGYmF0dXRhIqcFChVNYWNoaW5lRGlzcnVwdGlvblNwZWMSCgoCaWQYASABKAkSMAoEc3RlcBgCIAEoDjIiLmJhdHV0YS5NYWNoaW5lRGlzcnVwdGlvblNwZWMuU3RlcBIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHdGlja2V0cxgEIAMoCRIqCgdwdXJwb3NlGAUgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEhEKCWlzX2Jyb2tlbhgGIAEoCBIxCg11bnJlYWR5X3NpbmNlGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtoYXNfc3RhcnRlZBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxpc19vbmx5X25vZGUYCiABKAgSDAoEcG9kcxgLIAMoCRIXCg9oYXNfbGlzdGVkX3BvZHMYDCABKAgSEgoKaXNfZHJhaW5lZBgNIAEoCBIPCgdibG9ja2VyGA4gASgJEhQKDGJsb2NrZXJfY29kZRgPIAEoCRIOCgZyZWFzb24YECABKAkSEwoLcmVhc29uX2NvZGUYESABKAkSEgoKbXVzdF95aWVsZBgSIAEoCBInCgZyZWJvb3QYEyABKAsyFy5iYXR1dGEuUmVxdWVzdGVkUmVib290EjMKD2V0Y2RfZG93bl9zaW5jZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKd2FzX2Jyb2tlbhgVIAEoCBITCgtoYWRfbm9fbm9kZRgWIAEoCCJDCgRTdGVwEgoKBlFVRVVFRBAAEgsKB0lOU1BFQ1QQARIJCgVEUkFJThACEgkKBVJFQURZEAMSDAoIVU5DT1JET04QBCKXAQoPUmVxdWVzdGVkUmVib290Eg4KBnRpY2tldBgBIAEoCRIMCgRib290GAIgASgJEigKBHNlbnQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXRvbGVyYXRlZBgEIAMoCRIpCghiYXNlbGluZRgFIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUi9QEKFkNsdXN0ZXJEaXNydXB0aW9uc1NwZWMSJwoGZ3JhbnRzGAEgAygLMhcuYmF0dXRhLkRpc3J1cHRpb25HcmFudBIlCgV3YWl0cxgCIAMoCzIWLmJhdHV0YS5EaXNydXB0aW9uV2FpdBITCgt1bmF2YWlsYWJsZRgDIAMoCRIYCgtjaGVja19yb3VuZBgEIAEoCUgAiAEBEhQKDGxhc3RfbWFjaGluZRgFIAEoCRI2ChJsYXN0X21hY2hpbmVfdW50aWwYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wQg4KDF9jaGVja19yb3VuZCKhAQoPRGlzcnVwdGlvbkdyYW50Eg8KB21hY2hpbmUYASABKAkSEgoKZGlzcnVwdGlvbhgCIAEoCRIqCgdwdXJwb3NlGAMgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEikKBXNpbmNlGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgp3YXNfYnJva2VuGAUgASgIIloKDkRpc3J1cHRpb25XYWl0Eg8KB21hY2hpbmUYASABKAkSDgoGcmVhc29uGAIgASgJEhMKC3JlYXNvbl9jb2RlGAMgASgJEhIKCm11c3RfeWllbGQYBCABKAgiwQEKFURpc3J1cHRpb25SZXF1ZXN0U3BlYxIqCgdwdXJwb3NlGAEgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEg4KBnRpY2tldBgCIAEoCRIMCgRib290GAMgASgJEhMKC3Bvd2VyX2N5Y2xlGAQgASgIEgsKA25vdxgFIAEoCBIkCgpkYXRhX2Rpc2tzGAYgAygLMhAuYmF0dXRhLkRhdGFEaXNrEhYKDm92ZXJyaWRlc19sb2NrGAcgASgIIjYKCERhdGFEaXNrEgwKBHBhdGgYASABKAkSDgoGc2VyaWFsGAIgASgJEgwKBHNpemUYAyABKAQq8gEKEURpc3J1cHRpb25QdXJwb3NlEiIKHkRJU1JVUFRJT05fUFVSUE9TRV9VTlNQRUNJRklFRBAAEh4KGkRJU1JVUFRJT05fUFVSUE9TRV9SRU1PVkFMEAESHQoZRElTUlVQVElPTl9QVVJQT1NFX1JFUEFJUhACEh4KGkRJU1JVUFRJT05fUFVSUE9TRV9VUEdSQURFEAMSHQoZRElTUlVQVElPTl9QVVJQT1NFX0NPTkZJRxAEEh0KGURJU1JVUFRJT05fUFVSUE9TRV9SRUJPT1QQBRIcChhESVNSVVBUSU9OX1BVUlBPU0VfRFJBSU4QBmIGcHJvdG8z", [file_batuta_rollout, file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZGlzcnVwdGlvbi5wcm90bxIGYmF0dXRhItAFChVNYWNoaW5lRGlzcnVwdGlvblNwZWMSCgoCaWQYASABKAkSMAoEc3RlcBgCIAEoDjIiLmJhdHV0YS5NYWNoaW5lRGlzcnVwdGlvblNwZWMuU3RlcBIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHdGlja2V0cxgEIAMoCRIqCgdwdXJwb3NlGAUgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEhEKCWlzX2Jyb2tlbhgGIAEoCBIxCg11bnJlYWR5X3NpbmNlGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtoYXNfc3RhcnRlZBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxpc19vbmx5X25vZGUYCiABKAgSDAoEcG9kcxgLIAMoCRIXCg9oYXNfbGlzdGVkX3BvZHMYDCABKAgSEgoKaXNfZHJhaW5lZBgNIAEoCBIPCgdibG9ja2VyGA4gASgJEhQKDGJsb2NrZXJfY29kZRgPIAEoCRIOCgZyZWFzb24YECABKAkSEwoLcmVhc29uX2NvZGUYESABKAkSEgoKbXVzdF95aWVsZBgSIAEoCBInCgZyZWJvb3QYEyABKAsyFy5iYXR1dGEuUmVxdWVzdGVkUmVib290EjMKD2V0Y2RfZG93bl9zaW5jZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKd2FzX2Jyb2tlbhgVIAEoCBITCgtoYWRfbm9fbm9kZRgWIAEoCBInCgtyZWJvb3Rfc2xvdBgXIAEoDjISLmJhdHV0YS5SZWJvb3RTbG90IkMKBFN0ZXASCgoGUVVFVUVEEAASCwoHSU5TUEVDVBABEgkKBURSQUlOEAISCQoFUkVBRFkQAxIMCghVTkNPUkRPThAEIpcBCg9SZXF1ZXN0ZWRSZWJvb3QSDgoGdGlja2V0GAEgASgJEgwKBGJvb3QYAiABKAkSKAoEc2VudBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJdG9sZXJhdGVkGAQgAygJEikKCGJhc2VsaW5lGAUgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSL1AQoWQ2x1c3RlckRpc3J1cHRpb25zU3BlYxInCgZncmFudHMYASADKAsyFy5iYXR1dGEuRGlzcnVwdGlvbkdyYW50EiUKBXdhaXRzGAIgAygLMhYuYmF0dXRhLkRpc3J1cHRpb25XYWl0EhMKC3VuYXZhaWxhYmxlGAMgAygJEhgKC2NoZWNrX3JvdW5kGAQgASgJSACIAQESFAoMbGFzdF9tYWNoaW5lGAUgASgJEjYKEmxhc3RfbWFjaGluZV91bnRpbBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCDgoMX2NoZWNrX3JvdW5kIqEBCg9EaXNydXB0aW9uR3JhbnQSDwoHbWFjaGluZRgBIAEoCRISCgpkaXNydXB0aW9uGAIgASgJEioKB3B1cnBvc2UYAyABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USKQoFc2luY2UYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCndhc19icm9rZW4YBSABKAgiWgoORGlzcnVwdGlvbldhaXQSDwoHbWFjaGluZRgBIAEoCRIOCgZyZWFzb24YAiABKAkSEwoLcmVhc29uX2NvZGUYAyABKAkSEgoKbXVzdF95aWVsZBgEIAEoCCLBAQoVRGlzcnVwdGlvblJlcXVlc3RTcGVjEioKB3B1cnBvc2UYASABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USDgoGdGlja2V0GAIgASgJEgwKBGJvb3QYAyABKAkSEwoLcG93ZXJfY3ljbGUYBCABKAgSCwoDbm93GAUgASgIEiQKCmRhdGFfZGlza3MYBiADKAsyEC5iYXR1dGEuRGF0YURpc2sSFgoOb3ZlcnJpZGVzX2xvY2sYByABKAgiNgoIRGF0YURpc2sSDAoEcGF0aBgBIAEoCRIOCgZzZXJpYWwYAiABKAkSDAoEc2l6ZRgDIAEoBCryAQoRRGlzcnVwdGlvblB1cnBvc2USIgoeRElTUlVQVElPTl9QVVJQT1NFX1VOU1BFQ0lGSUVEEAASHgoaRElTUlVQVElPTl9QVVJQT1NFX1JFTU9WQUwQARIdChlESVNSVVBUSU9OX1BVUlBPU0VfUkVQQUlSEAISHgoaRElTUlVQVElPTl9QVVJQT1NFX1VQR1JBREUQAxIdChlESVNSVVBUSU9OX1BVUlBPU0VfQ09ORklHEAQSHQoZRElTUlVQVElPTl9QVVJQT1NFX1JFQk9PVBAFEhwKGERJU1JVUFRJT05fUFVSUE9TRV9EUkFJThAGKnQKClJlYm9vdFNsb3QSGwoXUkVCT09UX1NMT1RfVU5TUEVDSUZJRUQQABIZChVSRUJPT1RfU0xPVF9SRVFVRVNURUQQARIUChBSRUJPT1RfU0xPVF9IRUxEEAISGAoUUkVCT09UX1NMT1RfUkVUVVJORUQQA2IGcHJvdG8z", [file_batuta_rollout, file_google_protobuf_timestamp]);
 
 /**
  * The progress of taking a machine down, and of putting it back into service.
@@ -29,7 +29,7 @@ export const file_batuta_disruption: GenFile = /*@__PURE__*/
  */
 export type MachineDisruptionSpec = Message<"batuta.MachineDisruptionSpec"> & {
   /**
-   * Identifies this disruption among those of the machine. A grant names it.
+   * Identifies this disruption among those of the machine. Its budget slot names it.
    *
    * @generated from field: string id = 1;
    */
@@ -171,6 +171,11 @@ export type MachineDisruptionSpec = Message<"batuta.MachineDisruptionSpec"> & {
    * @generated from field: bool had_no_node = 22;
    */
   hadNoNode: boolean;
+
+  /**
+   * @generated from field: batuta.RebootSlot reboot_slot = 23;
+   */
+  rebootSlot: RebootSlot;
 };
 
 /**
@@ -187,7 +192,7 @@ export const MachineDisruptionSpecSchema: GenMessage<MachineDisruptionSpec> = /*
  */
 export enum MachineDisruptionSpec_Step {
   /**
-   * Waiting for a grant of the cluster's disruption budget.
+   * Waiting for a slot of the cluster's disruption budget.
    *
    * @generated from enum value: QUEUED = 0;
    */
@@ -284,14 +289,14 @@ export type ClusterDisruptionsSpec = Message<"batuta.ClusterDisruptionsSpec"> & 
   waits: DisruptionWait[];
 
   /**
-   * The machines that are down without a grant, while they make another machine wait.
+   * The machines that are down without a budget slot, while they make another machine wait.
    *
    * @generated from field: repeated string unavailable = 3;
    */
   unavailable: string[];
 
   /**
-   * Identifies the run of the KubernetesHealthChecks that the next grant waits for.
+   * Identifies the run of the KubernetesHealthChecks that the next machine waits for.
    *
    * @generated from field: optional string check_round = 4;
    */
@@ -319,7 +324,7 @@ export const ClusterDisruptionsSpecSchema: GenMessage<ClusterDisruptionsSpec> = 
   messageDesc(file_batuta_disruption, 2);
 
 /**
- * The right to take one machine down.
+ * A slot of the disruption budget: the right to take one machine down.
  *
  * @generated from message batuta.DisruptionGrant
  */
@@ -538,4 +543,41 @@ export enum DisruptionPurpose {
  */
 export const DisruptionPurposeSchema: GenEnum<DisruptionPurpose> = /*@__PURE__*/
   enumDesc(file_batuta_disruption, 0);
+
+/**
+ * The rollout slot of a requested reboot.
+ *
+ * @generated from enum batuta.RebootSlot
+ */
+export enum RebootSlot {
+  /**
+   * No reboot is requested.
+   *
+   * @generated from enum value: REBOOT_SLOT_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: REBOOT_SLOT_REQUESTED = 1;
+   */
+  REQUESTED = 1,
+
+  /**
+   * @generated from enum value: REBOOT_SLOT_HELD = 2;
+   */
+  HELD = 2,
+
+  /**
+   * The reboot cannot use a slot now.
+   *
+   * @generated from enum value: REBOOT_SLOT_RETURNED = 3;
+   */
+  RETURNED = 3,
+}
+
+/**
+ * Describes the enum batuta.RebootSlot.
+ */
+export const RebootSlotSchema: GenEnum<RebootSlot> = /*@__PURE__*/
+  enumDesc(file_batuta_disruption, 1);
 

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIpkBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJIoUCCgtNYWNoaW5lU2xvdBIPCgdtYWNoaW5lGAEgASgJEhAKCHdhc193ZWxsGAIgASgIEikKBXNpbmNlGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZudW1iZXIYBCABKAQSDwoHcHVycG9zZRgFIAEoCRIRCgl0b2xlcmF0ZWQYBiADKAkSEQoJaXNfY2FuYXJ5GAcgASgIEhYKDmNvbmZpZ192ZXJzaW9uGAggASgJEikKCGJhc2VsaW5lGAwgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZRIeCgR3YXZlGA0gASgLMhAuYmF0dXRhLlNsb3RXYXZlIlYKCFNsb3RXYXZlEg4KBmNoYW5nZRgBIAEoCRIWCg5jb25maWdfdmVyc2lvbhgCIAEoCRIMCgRzaXplGAMgASgNEhQKDGFmdGVyX251bWJlchgEIAEoBCKhAQoPT3V0Y29tZUJhc2VsaW5lEg4KBmNoZWNrcxgBIAMoCRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIqoBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkihQIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIqEBCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEg4KBmZhdWx0cxgCIAMoCRIRCglub2RlX25hbWUYAyABKAkSFQoNbmFtZV9zZXR0aW5ncxgEIAEoCRITCgtkYWVtb25fc2V0cxgFIAMoCRIMCgRwb2RzGAYgAygJEhEKCWFkbWlzc2lvbhgHIAEoCRIOCgZvd25lcnMYCCADKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -59,6 +59,13 @@ export type MachineSetSlotsSpec = Message<"batuta.MachineSetSlotsSpec"> & {
    * @generated from field: string reason_code = 5;
    */
   reasonCode: string;
+
+  /**
+   * The machines that hold a slot for a requested reboot. One that is in `slots` too counts once.
+   *
+   * @generated from field: repeated string reboots = 6;
+   */
+  reboots: string[];
 };
 
 /**
@@ -124,7 +131,7 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
   isCanary: boolean;
 
   /**
-   * Set if the slot was granted because a canary has passed: the version of the machine's
+   * Set if the slot was assigned because a canary has passed: the version of the machine's
    * ClusterMachineConfig at that time. A later version needs a new canary.
    *
    * @generated from field: string config_version = 8;
@@ -139,7 +146,7 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
   baseline?: OutcomeBaseline | undefined;
 
   /**
-   * Set if the slot was granted in a wave.
+   * Set if the slot was assigned in a wave.
    *
    * @generated from field: batuta.SlotWave wave = 13;
    */
