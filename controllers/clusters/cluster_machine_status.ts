@@ -62,7 +62,7 @@ import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./ma
 import { isObserved } from "../shared/observed.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
-import { decideCondition, type FailureTimes } from "../safety/health/condition.ts";
+import { decideCondition, isServing } from "../safety/health/condition.ts";
 
 const INPUTS = {
   machine: one(Machine),
@@ -90,7 +90,7 @@ const API_POLL_MS = 1_000;
 
 /** The inputs of the status, besides the ClusterMachine. */
 export type ClusterMachineStatusFacts =
-  & Pick<FailureTimes, "unreadySince">
+  & Partial<ReturnType<typeof failureTimesOf>>
   & Omit<FactsOf<typeof INPUTS>, "kubernetes">
   & ReturnType<typeof silenceOf>
   & Pick<HealthFacts, "apiFailure">;
@@ -113,7 +113,7 @@ export function clusterMachineStatusController(
     // Talos is ready while it has no static pod at all, so a control plane's API server is asked.
     gather: async ({ metadata: { labels } }, reader, { inputs, signal }) => {
       const { live, current, machine } = inputs;
-      const isDue = LABEL_CONTROL_PLANE_ROLE in labels && live?.status?.ready &&
+      const isDue = LABEL_CONTROL_PLANE_ROLE in labels && isServing(live) &&
         !current?.spec.ready;
       const cluster = isDue && await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader);
       if (!cluster) return { apiFailure: undefined };
@@ -125,13 +125,22 @@ export function clusterMachineStatusController(
       planClusterMachineStatus(machine, {
         ...facts,
         ...silenceOf(facts, facts.nowMs),
-        ...decideCondition(
-          { ...facts, lacksOwnApi: facts.apiFailure !== undefined },
-          facts.current?.spec ?? {},
-          facts.nowMs,
-        ).times,
+        ...failureTimesOf(facts, facts.nowMs),
       }),
   });
+}
+
+/** Since when the machine has been down, or else has served without being ready. */
+function failureTimesOf(
+  { live, current, apiFailure }:
+    & Pick<FactsOf<typeof INPUTS>, "live" | "current">
+    & Pick<HealthFacts, "apiFailure">,
+  nowMs: number,
+) {
+  const evidence = { live, lacksOwnApi: apiFailure !== undefined };
+  const { kind, times: { unreadySince } } = decideCondition(evidence, current?.spec ?? {}, nowMs);
+  const since = current?.spec.degradedSince ?? timestampFromMs(nowMs);
+  return { unreadySince, degradedSince: kind === "healthy" ? since : undefined };
 }
 
 /** For how long and since when the Talos API has been unreachable. */
@@ -191,6 +200,7 @@ export function planClusterMachineStatus(
       hostname: config?.spec.hostname,
       silentSince: silentSinceMs === undefined ? undefined : timestampFromMs(silentSinceMs),
       unreadySince: facts.unreadySince,
+      degradedSince: health.isReady ? undefined : facts.degradedSince,
       ...provisionOf(facts),
     },
     labels: {

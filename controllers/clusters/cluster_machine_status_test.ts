@@ -230,3 +230,27 @@ Deno.test("a restart of the server does not write the status of a ready worker",
   await engine.create(TalosSessionStatus, "m", { lastError: "timed out" });
   strictEqual((await status())?.spec.silentSince !== undefined, true);
 });
+
+Deno.test("the time in which an unready machine still serves does not count toward a failure", async () => {
+  const kubernetes = { health: () => fail("a worker has no API server") };
+  await using engine = startHarness(
+    clusterMachineStatusController({ clock: systemClock, kubernetes }),
+  );
+  await engine.create(Machine, "m", { connected: true });
+  await engine.create(TalosSessionStatus, "m", { connected: true });
+  await engine.create(ClusterMachine, "m", {});
+  const labels = { [LABEL_CACHED_MACHINE]: "m" };
+  const cases = [
+    [liveOf(EventStage.BOOTING), [false, true, false]],
+    [liveOf(EventStage.RUNNING, UNMET), [false, false, true]],
+    [liveOf(EventStage.RUNNING), [true, false, false]],
+  ] as const;
+  for (const [live, expected] of cases) {
+    await engine.create(TalosMachineStatus, "m/machine", live, { labels });
+    await engine.settled();
+    const { ready, degradedSince, unreadySince } =
+      (await engine.find(ClusterMachineStatus, "m"))?.spec ?? {};
+    deepStrictEqual([ready, degradedSince !== undefined, unreadySince !== undefined], expected);
+    await engine.destroy(TalosMachineStatus, "m/machine");
+  }
+});

@@ -247,7 +247,11 @@ export class Components {
     const checks = [
       ["services", "kubelet not running", isHealthy || isUnknown],
       ["services", "etcd not running", this.isEtcdHealthy],
-      ["staticPods", "a pod is not ready", statuses.every(({ isReady }) => isReady)],
+      [
+        "staticPods",
+        "kube-system/kube-apiserver-node not ready",
+        statuses.every(({ isReady }) => isReady),
+      ],
       ["nodeReady", "the node is not ready", this.#isNodeReady],
     ] as const;
     return checks.flatMap(([name, reason, isMet]) => isMet ? [] : { name, reason });

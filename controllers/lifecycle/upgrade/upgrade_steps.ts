@@ -25,6 +25,7 @@ import {
   isReleased,
   upgradeTicketOf,
 } from "../../safety/disruption/tickets.ts";
+import { isServing } from "../../safety/health/condition.ts";
 import { isTalosReady } from "../../safety/health/return_plan.ts";
 import { HEALTH_POLL_MS } from "../../safety/health/gate.ts";
 import { isLocked } from "../../safety/rollout/slot_state.ts";
@@ -269,7 +270,7 @@ function recover(
   const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
   if (isUndone && backMs > BROKEN_MS && isSafe()) {
     // The machine keeps its rollout slot, so no other machine goes down before this rollback.
-    const needsDrain = record.ill && isTalosReady(facts.live);
+    const needsDrain = record.ill && isServing(facts.live);
     return advance(record, needsDrain ? "rollbackNeedsDrain" : "rollbackRequested", facts, {
       installed,
       unhealthyImage,

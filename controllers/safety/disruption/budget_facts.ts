@@ -180,7 +180,8 @@ export async function gatherBudgetFacts(
 /** A new machine holds no data yet, and one that is being removed counts through its grant. */
 function isDown({ metadata: { annotations }, spec }: Status): boolean {
   // A status stays ready through the first seconds of a silence, again after each server start.
-  const isAway = ANNOTATION_NOT_READY_REASON in annotations || spec.silentSince !== undefined;
+  const isAway = ANNOTATION_NOT_READY_REASON in annotations && spec.degradedSince === undefined ||
+    spec.silentSince !== undefined;
   return isAway && !spec.isRemoved && ANNOTATION_WAS_READY in annotations;
 }
 

@@ -52,6 +52,7 @@ const ROLLING = { deleteStrategyConfig: { rolling: { maxParallelism: 2 } } };
 const CHANGES = {
   down: (w, id) => w.put(ClusterMachineStatus, id, {}, DOWN),
   ready: (w, id) => w.put(ClusterMachineStatus, id, {}, { [ANNOTATION_WAS_READY]: "" }),
+  degraded: (w, id) => w.put(ClusterMachineStatus, id, { degradedSince: {} }, DOWN),
   healthy: (w, id) => w.put(ClusterMachineStatus, id, { ready: true }),
   locked: (w, id) => w.put(MachineSetNode, id, {}, { [ANNOTATION_MACHINE_LOCKED]: "" }),
   deleted: (w, id) => w.edit(MachineSetNode, id, LEAVING),
@@ -101,6 +102,7 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
   const cases = [
     [["ready"], ""],
     [["down"], "down"],
+    [["degraded"], ""],
     [["down", "locked"], "excused"],
     [["down", "deleted"], "excused"],
     [["down", "broken"], "down"],

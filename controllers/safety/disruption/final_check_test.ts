@@ -107,6 +107,8 @@ const CHANGES = {
   lastReplica: (w, id) => w.replicas = [id],
   unready: (w, id) => w.put(TalosMachineStatus, id, liveStatus(false)),
   etcdStopped: (w, id) => w.put(TalosMachineStatus, id, liveStatus(false, "etcd not running")),
+  extensionStopped: (w, id) =>
+    w.put(TalosMachineStatus, id, liveStatus(false, "ext-nut not running")),
   lasting: (w, id) =>
     w.put(MachineDisruption, id, { unreadySince: LONG_AGO, etcdDownSince: LONG_AGO }),
   failedGate: (w, id) =>
@@ -195,7 +197,10 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["release", ["noNode"]],
   ["reboot", ["noNode"]],
   ["wipe", ["lastReplica", "noChecks"]],
-  ["repair", ["uncordoned"]],
+  ["repair", ["uncordoned", ...BROKEN]],
+  ["repair", ["uncordoned", "extensionStopped", "lasting"], "DrainingNode"],
+  ["reboot", ["waived", "extensionStopped", "lasting"], "DrainingNode"],
+  ["reboot", ["otherDown", "extensionStopped", "lasting"], BUDGET],
   ["wipe", ["otherWiping"], DATA],
   ["wipe", ["paused", "now"], "ClusterPaused"],
   ["wipe", ["lastReplica", ...BROKEN], DATA],

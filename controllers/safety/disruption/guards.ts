@@ -56,7 +56,7 @@ export const OPERATIONS = {
   repair: {
     title: "Reboot by auto-repair",
     always: ["lock", "pause", "restore", "turn", "window", "quorum"],
-    unlessBroken: ["checks", "jobs", "budget"],
+    unlessBroken: ["checks", "jobs", "budget", "drain"],
   },
   drain: {
     title: "Requested drain",

@@ -23,7 +23,10 @@ import { NodeMetadataStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
+import {
+  ClusterRepairStatus,
+  REPAIR_PURPOSE,
+} from "../../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { SET_SLOTS } from "../rollout/slot_state.ts";
 import { BOOT } from "../../shared/talos_target.ts";
@@ -40,6 +43,7 @@ export const OPERATION_INPUTS = {
   taints: one(NodeMetadataStatus),
   upgrade: one(MachineUpgrade),
   slots: SET_SLOTS,
+  repairs: quiet(parent(ClusterRepairStatus, LABEL_CLUSTER)),
   request: one(DisruptionRequest),
   isConnected: derived({ own: one(Machine) }, ({ own }) => own?.spec.connected === true),
   boot: BOOT,
@@ -65,9 +69,6 @@ type Member = Resource<typeof ClusterMachine>;
 export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
-  const repair = facts.slots?.spec.slots.find((slot) =>
-    slot.machine === machine.metadata.id && slot.purpose === REPAIR_PURPOSE
-  );
   const tickets = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
   const request = findRequest(machine, facts)?.spec;
   const reboot = facts.current?.spec.reboot;
@@ -75,7 +76,7 @@ export function listPendingOperations(machine: Member, facts: OperationFacts): P
     reboot?.ticket === request?.ticket &&
       (reboot?.sent !== undefined || reboot?.boot !== facts.boot);
   return [
-    ...repair ? [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(repair), isSent: true }] : [],
+    ...ofRepair(machine.metadata.id, facts),
     ...ofUpgrade(facts),
     ...tickets.map((ticket) => ({
       purpose: Purpose.CONFIG,
@@ -107,6 +108,13 @@ function ofRemoval(
   const isKept = isSent ? isResetting : current?.spec.cordoned;
   if (step < RemovalStep.DRAIN || !isConnected && !isKept) return [];
   return [{ purpose: Purpose.REMOVAL, ticket: REMOVAL_TICKET, hasStarted: isSent, isSent }];
+}
+
+function ofRepair(id: string, { slots, repairs }: OperationFacts): PendingOperation[] {
+  const slot = slots?.spec.slots.find(({ machine }) => machine === id);
+  if (slot?.purpose !== REPAIR_PURPOSE) return [];
+  const isSent = repairs?.spec.cases.find(({ machine }) => machine === id)?.step !== "queued";
+  return [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(slot), isSent }];
 }
 
 /** A machine that is upgraded before it has joined its cluster serves nothing. */

@@ -85,6 +85,7 @@ export function planFor(fields: Fields, facts: Partial<ProcedureFacts>) {
     upgrade: undefined,
     taints: undefined,
     slots: undefined,
+    repairs: undefined,
     request: undefined,
     forced: undefined,
     holds: {},

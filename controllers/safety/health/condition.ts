@@ -66,10 +66,24 @@ export interface ConditionEvidence {
   readonly expiredLeases?: readonly boolean[];
 }
 
-/** Whether Talos itself reports that etcd does not run: it is booting, or a condition names etcd. */
+/** The components that Kubernetes needs, as Talos lists them in the reason of an unmet condition. */
+const VITAL_COMPONENTS =
+  /(^|, )((kubelet|cri|etcd) |kube-system\/kube-(apiserver|controller-manager|scheduler)-)/;
+
+/**
+ * Whether the Node is Ready and the Kubernetes components run. Talos's own readiness also waits for
+ * every static pod and extension service, and one such service can keep it booting.
+ */
+export function isServing(live: LiveStatus | undefined): boolean {
+  const { ready = false, unmetConditions: unmet = [] } = live?.status ?? {};
+  return isBooted(live) && (ready || unmet.length > 0) &&
+    !unmet.some(({ name, reason }) => name === "nodeReady" || VITAL_COMPONENTS.test(reason));
+}
+
+/** Whether Talos itself reports that etcd does not run: it is starting, or a condition names etcd. */
 export function reportsEtcdDown(live: LiveStatus | undefined): boolean {
-  return live?.stage === Stage.MACHINE_STAGE_BOOTING ||
-    (live?.status?.unmetConditions ?? []).some(({ reason }) => /\betcd\b/.test(reason));
+  return live?.stage === Stage.MACHINE_STAGE_BOOTING && !isServing(live) ||
+    (live?.status?.unmetConditions ?? []).some(({ reason }) => /(^|, )etcd /.test(reason));
 }
 
 /** Decides the condition from the evidence, and the times of the previous decision. */
@@ -83,8 +97,7 @@ export function decideCondition(
   const { etcd, hasApi } = controlPlane ?? {};
   const lacksVote = controlPlane !== undefined &&
     (etcd ? etcd.leader === 0n : reportsEtcdDown(live));
-  const isReady = live?.stage === Stage.MACHINE_STAGE_RUNNING && live.status?.ready &&
-    !evidence.lacksOwnApi;
+  const isReady = isServing(live) && !evidence.lacksOwnApi;
   // Talos can be ready without an API server. The answer of etcd shows that the tunnel works.
   const isFailing = live !== undefined && (!isReady || etcd !== undefined && !hasApi);
   const now = timestampFromMs(nowMs);

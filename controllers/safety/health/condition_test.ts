@@ -29,13 +29,38 @@ import { liveStatus } from "./testing.ts";
 const ZERO = timestampFromMs(0);
 const READY = liveStatus(true);
 const VOTER = { memberId: 1n, leader: 1n, isLearner: false, errors: [] };
-const BOOTING = { ...READY, stage: Stage.MACHINE_STAGE_BOOTING };
+const BOOTING = { ...liveStatus(false), stage: Stage.MACHINE_STAGE_BOOTING };
+/** An extension service that waits for its configuration is no unmet condition. */
+const AWAITS_EXTENSION = { ...READY, stage: Stage.MACHINE_STAGE_BOOTING };
+const SILENT_ETCD = { controlPlane: { etcd: undefined, hasApi: true } };
+
+function unmet(conditions: Readonly<Record<string, string>>): ConditionEvidence {
+  const unmetConditions = Object.entries(conditions).map(([name, reason]) => ({ name, reason }));
+  return {
+    live: create(TalosMachineStatus.schema, { stage: READY.stage, status: { unmetConditions } }),
+  };
+}
 
 /** The evidence, and the condition when it is first seen and after it has lasted. */
 const CASES: readonly (readonly [ConditionEvidence, string, string])[] = [
   [{ live: READY }, "healthy", "healthy"],
   [{ live: liveStatus(false) }, "unknown", "broken"],
   [{ live: BOOTING }, "unknown", "broken"],
+  [{ live: { ...READY, stage: Stage.MACHINE_STAGE_REBOOTING } }, "unknown", "broken"],
+  [{ live: AWAITS_EXTENSION, ...SILENT_ETCD }, "healthy", "healthy"],
+  [unmet({}), "unknown", "broken"],
+  [unmet({ time: "time is not synced" }), "healthy", "healthy"],
+  [unmet({ services: "ext-kubelet not running" }), "healthy", "healthy"],
+  [unmet({ services: "ext-nut not running, cri not healthy" }), "unknown", "broken"],
+  [unmet({ staticPods: "kube-system/kube-vip-w pending" }), "healthy", "healthy"],
+  [unmet({ staticPods: "a/b-w failed", nodeReady: 'node "w" is not ready' }), "unknown", "broken"],
+  [
+    unmet({ staticPods: "a/b-w failed, kube-system/kube-scheduler-w not ready" }),
+    "unknown",
+    "broken",
+  ],
+  [{ ...unmet({ staticPods: "a/etcd-backup-w failed" }), ...SILENT_ETCD }, "healthy", "healthy"],
+  [{ ...unmet({ services: "etcd not healthy" }), ...SILENT_ETCD }, "unknown", "broken, no vote"],
   [{ live: READY, lacksOwnApi: true }, "unknown", "broken"],
   [{ live: { ...READY, stage: Stage.MACHINE_STAGE_MAINTENANCE } }, "broken", "broken"],
   [{ live: READY, hasFailedChange: true }, "broken", "broken"],

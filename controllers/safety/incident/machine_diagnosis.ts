@@ -49,7 +49,9 @@ const POLL_MS = { least: 10_000, most: 60_000 };
 
 /** The time until a machine is diagnosed: 0 if it is due, and `undefined` if it needs no diagnosis. */
 export function dueInMs(
-  { ready, isRemoved, stage, unreadySince }: SpecOf<typeof ClusterMachineStatus>,
+  { ready, isRemoved, stage, degradedSince, unreadySince = degradedSince }: SpecOf<
+    typeof ClusterMachineStatus
+  >,
   nowMs: number,
 ): number | undefined {
   const delayMs = DELAYS_MS[stage];
@@ -114,7 +116,7 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
       const nowMs = ports.clock.nowMs();
       const delayMs = dueInMs(spec, nowMs);
       if (delayMs !== 0) return { found: undefined, retryAfterMs: delayMs };
-      const tenthMs = (nowMs - instantMs(spec.unreadySince)) / 10;
+      const tenthMs = (nowMs - instantMs(spec.unreadySince ?? spec.degradedSince)) / 10;
       const retryAfterMs = Math.min(POLL_MS.most, Math.max(POLL_MS.least, tenthMs));
       const first = await observe(ports, id, reader, signal, undefined, WATCHED_MS);
       const isFlannelOff = lacksNetwork(first.evidence, first.observation.findings) &&

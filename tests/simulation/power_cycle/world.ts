@@ -209,7 +209,7 @@ export class World {
     await this.put(MachineStatus, id, {
       spec: { connected, talosVersion: `v${version}`, schematic: {}, network },
     });
-    const unmetConditions = ready ? [] : [{ name: "services", reason: "not running" }];
+    const unmetConditions = ready ? [] : [{ name: "services", reason: "kubelet not running" }];
     await this.put(TalosMachineStatus, `${id}/machine`, {
       spec: { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready, unmetConditions } },
       labels: { [LABEL_CACHED_MACHINE]: id },
