@@ -16,13 +16,18 @@ from ..module_utils.names import WORD
 module = AnsibleModule({WORD: {}})
 seen = subprocess.check_output("cat /proc/$PPID/cmdline /proc/$PPID/environ $(find %s -type f)" % sys.path[0], shell=True)
 print("a stray line")
-module.exit_json(leaks=module.params[WORD].encode() in seen or not module.no_log, root=sys.path[0])
+module.exit_json(leaks=module.params[WORD].encode() in seen or not module.no_log, root=sys.path[0],
+                 numbers=[2 ** 53 - 1, 2 ** 53 + 1, -2 ** 2047], stdout="a\\r\\n\\nb\\n", stderr="")
 `;
 
 const TASKS = `
 - {name: edit, module: ansible.builtin.lineinfile, params: {path: "\${ input.file }", line: Grüße}}
 - {name: spy, module: my.tools.old, register: spy, params: {word: "vault:a/b#c"}}
 - {module: core.debug.print, params: {spy: "\${ register.spy.leaks } \${ register.spy.root }"}}
+- module: core.debug.print
+  params:
+    numbers: "\${ register.spy.numbers[0] - 1 } \${ register.spy.numbers[1] } \${ register.spy.numbers[2] }"
+    lines: "\${ register.spy.stdout_lines.join('|') } \${ size(register.spy.stderr_lines) }"
 - tags: [never, faults]
   block:
   - {module: ansible.builtin.copy, failed_when: false, params: {src: "\${ input.file }", dest: "\${ input.file }2"}}
@@ -78,6 +83,8 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
     said,
     /needs an action plug-in[^]*no Python module "nothing"[^]*follow[^]*boom[^]*^changed +ansible.builtin.command\n[^]*non-zero[^]*^timed out +slow[^]*^ok +after/m,
   );
+  ok(said.includes(`numbers: 9007199254740990 9007199254740993 -${2n ** 2047n}\n`), said);
+  match(said, /lines: a\|\|b 0\n/);
   const root = /spy: false (\S+)/.exec(said)?.[1];
   ok(root, said);
   await until("the modules are removed from the host", () => !existsSync(root));

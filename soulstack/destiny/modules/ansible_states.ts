@@ -4,6 +4,7 @@
 
 import { matching } from "./forms.ts";
 import { type ModuleState, optional, preset, required } from "./module_state.ts";
+import { STREAMS } from "./output_streams.ts";
 
 export const ANSIBLE = "core.ansible.run";
 
@@ -22,6 +23,16 @@ export const ANSIBLE_STATES = {
     hasAnyResult: true,
   },
 } as const satisfies Record<string, ModuleState>;
+
+/** Returns `stdout_lines` and `stderr_lines`, which Ansible adds to the result of a module. */
+export function outputLinesOf(result: Readonly<Record<string, unknown>>): Record<string, string[]> {
+  return Object.fromEntries(
+    STREAMS.filter((stream) => stream in result).map((stream) => {
+      const lines = String(result[stream] ?? "").split(/\r\n|[\n\r\v\f\x85\u2028\u2029]/);
+      return [`${stream}_lines`, lines.at(-1) === "" ? lines.slice(0, -1) : lines];
+    }),
+  );
+}
 
 /**
  * An agent asks for Ansible's files as for a plug-in, with this prefix and a name in place of the

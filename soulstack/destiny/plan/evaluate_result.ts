@@ -19,6 +19,7 @@ import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
+import { ANSIBLE, outputLinesOf } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
 import { PRINT } from "../source/module_task.ts";
@@ -123,7 +124,8 @@ function explainError(module: string, code: string, message: string): string {
 
 function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): Result {
   const status = STATUSES[event.status] ?? "failed";
-  const fields = mapOf(fromJson(event.registerData ?? {}));
+  const reported = mapOf(fromJson(event.registerData ?? {}));
+  const fields = task.module === ANSIBLE ? { ...outputLinesOf(reported), ...reported } : reported;
   // A program can print a secret in any form.
   if (task.noDiff) {
     scope.secrets.hideDerived(

@@ -34,10 +34,16 @@ function argsOf(module: string, args: Args): Args {
   return module === "ansible.builtin.command" && cmd ? { ...others, _raw_params: cmd } : args;
 }
 
+/** Returns a number that a double cannot hold, such as the modulus of a key, as a string. */
+function keepDigits(_key: string, value: unknown, { source = "" } = {}): unknown {
+  if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
+  return /^-?\d+$/.test(source) || !Number.isFinite(value) ? source : value;
+}
+
 /** A module may print other lines around its result. */
 function parseResult(module: string, exit: ModuleExit): JsonObject {
   try {
-    return JSON.parse(/^\{[^]*\}$/m.exec(exit.stdout)?.[0] ?? "");
+    return JSON.parse(/^\{[^]*\}$/m.exec(exit.stdout)?.[0] ?? "", keepDigits);
   } catch {
     const lines = withoutCredentials(lastLines({ stderr: exit.stderr }, 6).join("\n"));
     throw failure(
