@@ -17,9 +17,13 @@ import {
 import { suggest } from "../../soulstack/destiny/finding.ts";
 import { MODULE_STATES } from "../../soulstack/destiny/modules/catalogue.ts";
 import type { ParamType } from "../../soulstack/destiny/modules/module_state.ts";
+import {
+  describeNumericMode,
+  mayBeOctalMode,
+} from "../../soulstack/destiny/modules/numeric_mode.ts";
 import { STREAMS, tailOf } from "../../soulstack/destiny/modules/output_streams.ts";
 import type { Status } from "../../soulstack/destiny/plan/results.ts";
-import { toJson } from "../../soulstack/destiny/value.ts";
+import { mapOf, toJson } from "../../soulstack/destiny/value.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
 import { usageError } from "../usage.ts";
 import { Agent } from "./agent.ts";
@@ -63,7 +67,11 @@ function paramsOf(module: string, words: readonly string[]): JsonObject {
   if (wrong >= 0) throw usageError(`With --module, argument ${wrong + 1} must be NAME=VALUE`);
   const types = Object.entries(state.params)
     .map(([name, { type }]) => [name, TYPES[type] ?? { type }] as const);
-  return toJson(readInput(new Map(types), [], words)) as JsonObject;
+  const params = readInput(new Map(types), [], words);
+  for (const [key, value] of Object.entries(mapOf(params["args"]))) {
+    if (mayBeOctalMode(key, value)) throw usageError(describeNumericMode(key));
+  }
+  return toJson(params) as JsonObject;
 }
 
 function taskOf(words: readonly string[], { module, timeout = "" }: AdHocOptions): RenderedTask {

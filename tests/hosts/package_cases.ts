@@ -14,6 +14,8 @@ import { type Cases, offerPackages } from "./container.ts";
 
 const name = "demo";
 
+const removeOnly = (...name: string[]) => task("pkg.absent", { name, allow_remove: false });
+
 /** A script that builds a signed apt repository and prints its public key. */
 const MAKE_APT_REPOSITORY = String.raw`mkdir -p /opt/repo /tmp/p/DEBIAN /tmp/p/etc; cd /opt/repo
 build() {
@@ -66,6 +68,14 @@ export const PACKAGE_CASES: Cases = {
     await refuse(host, task("pkg.installed", { name: "rival" }), /remove is disabled/, "unknown");
     await host.sh("dpkg --unpack /opt/repo/addon1.0.deb");
     const addon = task("pkg.installed", { name: "addon" });
+    await converge(host, addon);
+    await host.sh("apt-mark auto demo addon");
+    await expect(host, "ok", [old], true);
+    await expect(host, "ok", [addon]);
+    strictEqual(await host.sh("apt-mark showauto demo addon"), "demo");
+    await refuse(host, removeOnly(name), /depend on it \(addon\)/);
+    await expect(host, "changed changed", [removeOnly("addon"), removeOnly(name)], true);
+    await converge(host, removeOnly(name, "addon"));
     await converge(host, addon);
     await expect(host, "changed unknown", [task("pkg.absent", { name }), addon], true);
     match(String((await converge(host, task("pkg.absent", { name }))).warnings), /addon, demo/);
@@ -159,6 +169,10 @@ export const PACKAGE_CASES: Cases = {
     await converge(host, old);
     strictEqual(await host.sh("rpm -qa"), "demo-1.0-1.noarch");
     await converge(host, task("pkg.installed", { name: ["plugin", "old"] }));
+    await refuse(host, removeOnly(name), /depend on it \(addon\)/);
+    await host.sh("dnf -y mark remove demo");
+    await converge(host, removeOnly("addon"));
+    await converge(host, task("pkg.installed", { name: [name, "addon"] }));
     match(String((await converge(host, task("pkg.absent", { name }))).warnings), /demo, addon/);
     await offerPackages(host);
     await host.sh(`dpkg -x /opt/packages/dnf-plugins-core_* /opt/plugins; cd /opt/plugins

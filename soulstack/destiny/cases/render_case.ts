@@ -9,13 +9,13 @@
 
 import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
-import { renderCells } from "../expression/cell.ts";
 import type { Expression } from "../expression/expression.ts";
 import type { Scope } from "../expression/scope.ts";
 import type { Findings } from "../finding.ts";
 import { chainOf, type Entry, mayMakeSecrets } from "../plan/outline.ts";
 import { makePlan, type Member, type RunSpec } from "../plan/plan.ts";
 import { renderTask, templateDataOf } from "../plan/render.ts";
+import { renderParams } from "../plan/rendered_params.ts";
 import { KEEPER, type Result } from "../plan/results.ts";
 import { View } from "../plan/view.ts";
 import { Secrets } from "../secrets.ts";
@@ -70,7 +70,7 @@ function paramsOf(task: Task, scope: Scope, violations: Findings): ValueMap {
     renderTask(task, scope);
     return {};
   }
-  const given = renderCells(action.params, scope);
+  const given = renderParams(action, scope, violations);
   if (action.state !== undefined) reportParams(action.state, given, node, violations);
   const rendered = renderTask({ ...task, action: { ...action, state: undefined } }, scope);
   const sent = mapOf(fromJson(rendered?.params ?? {}));

@@ -12,6 +12,7 @@
 import { isList, isMap, sortedKeys, type Value } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { sourceError } from "../finding.ts";
+import { MODE_KEY } from "../modules/numeric_mode.ts";
 import { parseReference, REFERENCE_FORM, VAULT_PREFIX } from "../secrets.ts";
 import { typeOf } from "../value.ts";
 import {
@@ -84,6 +85,13 @@ function warnAboutLikelyMistakes(node: Node, { findings, names }: ExpressionCont
       "number_loses_digits",
       "A number loses the 0 at its end: put a version in quotes",
     );
+  }
+  for (const [key, each] of node.entries) {
+    if (typeof each.value !== "bigint" || !/^0\d/.test(each.written) || !MODE_KEY.test(key)) {
+      continue;
+    }
+    const message = "A mode loses its leading 0 and becomes a decimal number: put it in quotes";
+    findings.warn(each.place, "number_loses_digits", message);
   }
   if (!node.written.includes("{{")) return;
   const found = node.written.matchAll(/\{\{-? *\.?((\w+)[\w.]*)/g).find(([, , root = ""]) =>
@@ -173,17 +181,26 @@ export function renderCell(cell: Cell, scope: Scope): Value {
     case "text": {
       const [first] = cell.parts;
       if (cell.parts.length === 1 && typeof first === "object") return evaluate(first, scope);
-      return cell.parts.reduce<string>((sofar, part) => {
-        const text = sofar + (typeof part === "string" ? part : renderPart(part, scope));
-        if (text.length <= MAX_TEXT_LENGTH) return text;
-        throw sourceError(
-          cell.node.place,
-          "limit_exceeded",
-          `A rendered string may have at most ${MAX_TEXT_LENGTH >> 20} MiB`,
-        );
-      }, "");
+      return renderText(cell, scope);
     }
   }
+}
+
+function renderText({ parts, node }: Extract<Cell, { kind: "text" }>, scope: Scope): string {
+  let [text, marked] = ["", ""];
+  for (const part of parts) {
+    const piece = typeof part === "string" ? part : renderPart(part, scope);
+    text += piece;
+    marked += typeof part === "string" ? piece : scope.emptyValues?.mark(piece, part.parsed) ?? "";
+    if (text.length <= MAX_TEXT_LENGTH) continue;
+    throw sourceError(
+      node.place,
+      "limit_exceeded",
+      `A rendered string may have at most ${MAX_TEXT_LENGTH >> 20} MiB`,
+    );
+  }
+  scope.emptyValues?.record(text, marked);
+  return text;
 }
 
 /** Evaluates every cell of a map. */

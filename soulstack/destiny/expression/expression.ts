@@ -20,7 +20,8 @@ import {
 } from "../finding.ts";
 import { memoize } from "../memoize.ts";
 import { parseReference, REFERENCE_FORM, type Secrets } from "../secrets.ts";
-import { isAmong, mapOf, mapScalars, typeOf } from "../value.ts";
+import { isAmong, mapOf, mapScalars, textsOf, typeOf } from "../value.ts";
+import { withoutMarks } from "./empty_values.ts";
 import {
   ENVIRONMENT,
   type EvaluationContext,
@@ -230,7 +231,7 @@ function compute(parsed: Parsed, values: ValueMap, outside: EvaluationContext): 
  */
 export function evaluate(expression: Expression, scope: Scope): Value {
   const { parsed, node, partsFromInput } = expression;
-  const { secrets, nowMs } = scope;
+  const { secrets, nowMs, emptyValues } = scope;
   const values = valuesFor(parsed.reads, scope);
   const fetched = new Map<string, Value>();
   let missing: unknown;
@@ -248,7 +249,13 @@ export function evaluate(expression: Expression, scope: Scope): Value {
     if (fault === undefined) return;
     throw missing = sourceError(placeOf(expression), "vault_ref_not_allowed", fault);
   };
-  const result = compute(parsed, values, { nowMs, vault, checkPath });
+  let hasEmptyPart = false;
+  const mark = (part: string) => emptyValues?.mark(part, parsed) ?? part;
+  const watch = (part: string) => {
+    hasEmptyPart ||= mark(part) !== part;
+    return part;
+  };
+  const result = compute(parsed, values, { nowMs, vault, checkPath, mark: watch });
   if (missing !== undefined) throw missing;
   if (typeof result === "boolean") return result;
   const ofMasked = fetched.size === 0 && !secrets.areIn(values)
@@ -259,6 +266,12 @@ export function evaluate(expression: Expression, scope: Scope): Value {
     });
   if (result instanceof Error) throw failure(expression, result, ofMasked, secrets);
   if (ofMasked !== result) secrets.hideDerived(result, ofMasked instanceof Error ? null : ofMasked);
+  if (hasEmptyPart) {
+    const vault = (reference: string) => fetched.get(withoutMarks(reference)) ?? "";
+    const marked = compute(parsed, values, { nowMs, vault, mark });
+    const texts = marked instanceof Error ? [] : textsOf(marked);
+    textsOf(result).forEach((text, at) => emptyValues?.record(text, texts[at] ?? ""));
+  }
   return result;
 }
 

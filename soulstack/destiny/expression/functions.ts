@@ -41,6 +41,8 @@ export interface EvaluationContext {
   readonly vault: (reference: string) => Value;
   /** Throws if the argument of the expression's `vault()` call with this index is not allowed. */
   readonly checkPath?: (index: number, parts: readonly string[]) => void;
+  /** Replaces each computed string from which the expression builds another. */
+  readonly mark?: (part: string) => string;
 }
 
 const EMPTY_CONTEXT: EvaluationContext = { nowMs: 0, vault: () => null };
@@ -134,6 +136,15 @@ function joinPath(index: bigint, list: CelList): string {
   return parts.join("");
 }
 
+function markPart(part: CelValue): CelValue {
+  return typeof part === "string" ? outside.mark?.(part) ?? part : part;
+}
+
+function markParts(parts: CelValue, keepsEmptyStart = false): CelInput {
+  if (!isCelList(parts)) return parts;
+  return [...parts].map((part, at) => keepsEmptyStart && at === 0 && !part ? part : markPart(part));
+}
+
 const ARITHMETIC: Readonly<Record<string, (left: number, right: number) => number>> = {
   "_+_": (left, right) => left + right,
   "_-_": (left, right) => left - right,
@@ -169,6 +180,10 @@ export const ENVIRONMENT = celEnv({
     celFunc("vault", [STRING], DYN, (reference) => toCel(outside.vault(reference))),
     celFunc("merge", [LIST], DYN, merge),
     celFunc("@path", [INT, LIST], STRING, joinPath),
+    celFunc("@part", [DYN], DYN, markPart),
+    celFunc("@parts", [DYN], DYN, (parts) => markParts(parts)),
+    // An absolute path that was split at its slashes begins with an empty item.
+    celFunc("@joined", [DYN], DYN, (parts) => markParts(parts, true)),
     celFunc("@append", [LIST, LIST], LIST, append),
     celFunc("@spend", [DYN], DYN, (value) => {
       if (isCelList(value) || isCelMap(value)) spend(value.size);

@@ -242,8 +242,23 @@ function visitCall(made: Call, offset: number, walk: Walk): Tree {
   if (name === "_+_" && isGathering && second?.exprKind.case === "listExpr") {
     return call("@append", ...args);
   }
-  const tree = treeOf({ case: "callExpr", value: made });
+  const tree = treeOf({ case: "callExpr", value: withMarkedParts(made) });
   return GROWING.has(name) ? call("@spend", tree) : tree;
+}
+
+/** Passes the computed parts from which a call builds a string to the `mark` of an evaluation. */
+function withMarkedParts(made: Call): Call {
+  const { function: name, target, args } = made;
+  const part = (tree: Tree) => tree.exprKind.case === "constExpr" ? tree : call("@part", tree);
+  if (name === "_+_") return { ...made, args: args.map(part) };
+  if (name === "replace") {
+    return {
+      ...made,
+      args: args.map((arg, at) => at === 1 ? part(arg) : arg),
+    };
+  }
+  if (name === "format") return { ...made, args: args.map((arg) => call("@parts", arg)) };
+  return name === "join" && target ? { ...made, target: call("@joined", target) } : made;
 }
 
 function filterHosts(hosts: Tree, args: readonly Tree[], walk: Walk): Tree {

@@ -11,6 +11,7 @@ import { isMap, type Value, type ValueMap } from "../../../lib/lang/template/val
 import type { Finding } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
 import { fieldOf } from "../value.ts";
+import type { EmptyValues } from "./empty_values.ts";
 import type { Read } from "./parse.ts";
 
 /** A value, or a function that computes it. For a map, only the requested keys are needed. */
@@ -20,6 +21,7 @@ export type Binding = Value | ((keys?: readonly string[]) => Value);
 export interface Scope {
   readonly values: Readonly<Record<string, Binding>>;
   readonly secrets: Secrets;
+  readonly emptyValues?: EmptyValues;
   /** The start of the run: `now()` is the same wherever and whenever a task is rendered. */
   readonly nowMs: number;
   /** Returns a variable of `vars.yml`, even if the `vars` of a task hide it. */

@@ -8,6 +8,7 @@
  */
 
 import { FILE_STATES } from "./file_states.ts";
+import { pathMatching } from "./forms.ts";
 import { type ModuleState, required } from "./module_state.ts";
 
 /** Returns a state that takes `source` in place of the parameters that carry the content. */
@@ -17,7 +18,9 @@ function copying(
   description: string,
 ): ModuleState {
   const params = Object.entries(state.params).filter(([name]) => !replaced.includes(name));
-  const source = required("string", "A path of the sources, below `files/`.");
+  const source = required("string", "A path of the sources, below `files/`.", {
+    form: pathMatching(/^/, "a path"),
+  });
   return { description, params: { source, ...Object.fromEntries(params) }, result: state.result };
 }
 

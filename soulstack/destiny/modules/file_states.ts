@@ -7,7 +7,7 @@
  */
 
 import { parseSize } from "../../../lib/lang/size.ts";
-import { LINE, matching, MODE, OPERAND, PATH } from "./forms.ts";
+import { LINE, matching, MODE, OPERAND, PATH, pathMatching } from "./forms.ts";
 import { type Form, type ModuleState, optional, preset, required } from "./module_state.ts";
 
 const path = required("string", "Absolute path.", { form: PATH });
@@ -58,7 +58,7 @@ const RELATIVE_PATH: Form = {
   wanted: 'a relative path without "." and ".."',
   fits: (text) => text.length < 4096 && !/\0|(?:^|\/)\.{0,2}(?:\/|$)/.test(text),
 };
-const TARGET = matching(/^[^\0\n]{1,4095}$/, "a path");
+const TARGET = pathMatching(/^[^\0\n]{1,4095}$/, "a path");
 
 export const FILE_STATES = {
   "core.file.present": {
@@ -83,7 +83,7 @@ export const FILE_STATES = {
     params: {
       path,
       template: required("string", "A `.tmpl` file of the sources.", {
-        form: matching(/\.tmpl$/, 'a file whose name ends in ".tmpl"'),
+        form: pathMatching(/\.tmpl$/, 'a file whose name ends in ".tmpl"'),
       }),
       vars: optional("object", "What the template sees as `.vars`."),
       validate,

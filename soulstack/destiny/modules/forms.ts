@@ -15,6 +15,11 @@ export function matching(pattern: RegExp, wanted: string): Form {
   return { wanted, fits: (text) => pattern.test(text) };
 }
 
+/** Creates the format of a path from a regular expression. */
+export function pathMatching(pattern: RegExp, wanted: string): Form {
+  return { ...matching(pattern, wanted), isPath: true };
+}
+
 /** Parses a duration. Returns `undefined` for an invalid or negative duration. */
 export function parseDurationMs(text: string): number | undefined {
   if (text.length > 32) return undefined;
@@ -23,7 +28,7 @@ export function parseDurationMs(text: string): number | undefined {
   return seconds === undefined || seconds < 0 ? undefined : seconds * 1000;
 }
 
-export const PATH = matching(/^\/[^\0\n]{0,4094}$/, 'an absolute path, which begins with "/"');
+export const PATH = pathMatching(/^\/[^\0\n]{0,4094}$/, 'an absolute path, which begins with "/"');
 export const MODE = matching(/^(?:0o?)?[0-7]{3,4}$/, 'an octal mode in quotes, such as "0644"');
 export const LINE = matching(/^[^\0\r\n]*$/, "one line");
 export const WORD = matching(/^[^\s\0#-][^\s\0]*$/, 'one word that does not begin with "-" or "#"');

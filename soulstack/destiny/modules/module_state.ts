@@ -33,6 +33,8 @@ export interface Form {
   /** Completes "must be …". */
   readonly wanted: string;
   readonly fits: (text: string) => boolean;
+  /** The string is a path, in which no expression may leave a segment empty. */
+  readonly isPath?: true;
 }
 
 /** One parameter. The format and bounds apply to each item of a list and each value of a map. */

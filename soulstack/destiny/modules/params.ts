@@ -36,6 +36,8 @@ export const TYPE_NAMES: Readonly<Record<ParamType, string>> = {
   list: "a list",
 };
 
+const WITHOUT_LINE_END = 'one line, without a line end (write ">-" for ">" in YAML, or use trim())';
+
 type Given = Readonly<Record<string, unknown>>;
 type IsPending = (value: unknown) => boolean;
 
@@ -136,7 +138,10 @@ function findFault(param: Param, value: unknown, isPending: IsPending): string |
     if (param.enum?.includes(String(item)) === false) {
       return fault(`one of ${param.enum.join(", ")}`, item);
     }
-    if (form?.fits(String(item)) === false) return fault(form.wanted, item);
+    if (form?.fits(String(item)) === false) {
+      const hasLineEnd = String(item).endsWith("\n") && form.fits(String(item).trimEnd());
+      return fault(hasLineEnd ? WITHOUT_LINE_END : form.wanted, item);
+    }
     if (Number(item) < min) return fault(`at least ${min}`, item);
     if (Number(item) > max) return fault(`at most ${max}`, item);
   }

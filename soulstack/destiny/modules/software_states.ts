@@ -7,7 +7,7 @@
  * @module
  */
 
-import { FILE_NAME, matching, PATH, WORD } from "./forms.ts";
+import { FILE_NAME, matching, PATH, pathMatching, WORD } from "./forms.ts";
 import { type ModuleState, optional, preset, required } from "./module_state.ts";
 
 // apt interprets a trailing "-" as "remove this package".
@@ -91,7 +91,7 @@ export const SOFTWARE_STATES = {
         },
       ),
       path: optional("string", "A package file of the host, to install with its dependencies.", {
-        form: matching(
+        form: pathMatching(
           /^\/[^\0\n]*\.(?:deb|rpm|apk)$/,
           'an absolute path that ends in ".deb", ".rpm" or ".apk"',
         ),
@@ -118,9 +118,14 @@ export const SOFTWARE_STATES = {
     result: ["packages", "kept_back"],
   },
   "core.pkg.absent": {
-    description:
-      "Removes packages and, except with apk, the packages that depend on them. Keeps their configuration.",
-    params: PACKAGES,
+    description: "Removes packages. Keeps their configuration.",
+    params: {
+      ...PACKAGES,
+      allow_remove: optional(
+        "boolean",
+        "Except with apk, also remove the packages that depend on them. True by default, but false with `protect_dependents` in the manifest.",
+      ),
+    },
     result: ["name"],
   },
   "core.repo.present": {
@@ -130,7 +135,7 @@ export const SOFTWARE_STATES = {
       uri: required("string", "URL of the repository.", URI),
       gpg_key: optional("string", "The public key as text."),
       gpg_key_path: optional("string", "A file of the host with the key.", {
-        form: matching(/^\/[^\s\0[\]#,]+$/, "an absolute path without spaces"),
+        form: pathMatching(/^\/[^\s\0[\]#,]+$/, "an absolute path without spaces"),
       }),
       gpg_key_name: optional(
         "string",

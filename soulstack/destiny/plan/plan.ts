@@ -9,6 +9,7 @@
 
 import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cells, renderCell } from "../expression/cell.ts";
+import { EmptyValues } from "../expression/empty_values.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";
 import { Findings, sourceError } from "../finding.ts";
@@ -120,7 +121,14 @@ export function makePlan(order: RunSpec): Plan {
   const { what, secrets, nowMs, isDry, isUnordered = false } = order;
   const unit = "scenario" in what ? what.scenario : what;
   const [bare, input] = [
-    { values: {}, secrets, nowMs, tolerate: order.tolerate, vaultScope: vaultScopeOf(what) },
+    {
+      values: {},
+      secrets,
+      nowMs,
+      tolerate: order.tolerate,
+      vaultScope: vaultScopeOf(what),
+      emptyValues: new EmptyValues(),
+    },
     acceptInput(order),
   ];
   const members = order.hosts.toSorted((a, b) => a.sid < b.sid ? -1 : 1);

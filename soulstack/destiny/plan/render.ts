@@ -14,7 +14,7 @@ import {
   RenderedTaskSchema,
   Verdict,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { renderCell, renderCells } from "../expression/cell.ts";
+import { renderCell } from "../expression/cell.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { lazyMap, type Scope, valueIn } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
@@ -25,6 +25,7 @@ import type { ModuleAction, Task } from "../source/task.ts";
 import { storable } from "../state/paths.ts";
 import { fieldOf, mapOf, textsOf, toJson } from "../value.ts";
 import { needsServerEvaluation } from "./outline.ts";
+import { renderParams } from "./rendered_params.ts";
 import { overHosts } from "./view.ts";
 
 /** The maximum size of a request. A single task must also fit into it. */
@@ -58,10 +59,11 @@ export function renderTask(
     );
   }
   if (action.kind !== "module") return undefined;
-  const given = renderCells(action.params, scope);
   const findings = new Findings();
+  const given = renderParams(action, scope, findings);
   if (action.state !== undefined) reportParams(action.state, given, node, findings);
-  findings.throwErrors();
+  if (scope.tolerate) findings.list().forEach(scope.tolerate);
+  else findings.throwErrors();
   const isTemplate = action.module === RENDERED;
   const params = isTemplate
     ? withContent(given, action, scope, node.place)
@@ -69,6 +71,8 @@ export function renderTask(
     ? mapOf(scope.secrets.maskValue(given))
     : SENT_AS.has(action.module)
     ? withSource(given, action)
+    : action.module === "core.pkg.absent"
+    ? withConsent(given, action)
     : given;
   const task = create(RenderedTaskSchema, {
     name,
@@ -109,6 +113,11 @@ function pluginOf(pin: PluginPin, scope: Scope, place: SourcePosition) {
 function verdictOf(condition: ModuleAction["changedWhen"]): Verdict {
   if (typeof condition !== "boolean") return Verdict.UNSPECIFIED;
   return condition ? Verdict.ALWAYS : Verdict.NEVER;
+}
+
+/** An agent removes dependent packages unless told otherwise, and 0.4.0 refuses the parameter. */
+function withConsent({ allow_remove, ...rest }: ValueMap, action: ModuleAction): ValueMap {
+  return allow_remove ?? !action.protectsDependents ? rest : { ...rest, allow_remove: false };
 }
 
 function withSource({ source, ...rest }: ValueMap, action: ModuleAction): ValueMap {

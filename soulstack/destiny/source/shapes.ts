@@ -93,6 +93,7 @@ const as = text("the name of each item", IDENTIFIER);
 const value: Shape = { about: "the value" };
 const tag = text("a tag", form(/^\w[\w.:-]*$/, 'a tag such as "config"; write several as [a, b]'));
 const failOnExitCode = flag("a non-zero exit code fails a command without failed_when");
+const protectDependents = flag("removing a package that others depend on needs allow_remove");
 const ansibleCollections = list(
   "the Ansible collections whose modules tasks use, besides ansible.builtin",
   text(
@@ -294,6 +295,7 @@ export const FILES = {
         modules: list("custom modules", record({ name: CUSTOM_MODULE, ref: REF }, "name", "ref")),
         plugins: PLUGINS,
         fail_on_exit_code: failOnExitCode,
+        protect_dependents: protectDependents,
         ansible_collections: ansibleCollections,
         lifecycle: record({
           auto_create: flag("creation runs a scenario"),
@@ -328,6 +330,7 @@ export const FILES = {
       input,
       output: map("the output fields", { ref: "field" }),
       fail_on_exit_code: failOnExitCode,
+      protect_dependents: protectDependents,
       ansible_collections: ansibleCollections,
       required_modules: list("custom modules", CUSTOM_MODULE),
       plugins: PLUGINS,

@@ -33,6 +33,8 @@ export interface ModuleAction {
   readonly failedWhen: Expression | boolean | undefined;
   /** Whether a non-zero exit code fails the task, as the manifest asks. */
   readonly failsOnExitCode: boolean;
+  /** Whether the manifest makes `allow_remove` of `core.pkg.absent` false by default. */
+  readonly protectsDependents: boolean;
   readonly until: Expression | undefined;
   readonly attempts: number;
   readonly delayMs: number;

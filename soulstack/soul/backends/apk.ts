@@ -69,6 +69,7 @@ export function apk(host: Host): PackageTool {
     simulate: (command) => runUnchecked(host, command.toSpliced(1, 0, "--simulate"), options),
     listAdded: (output) =>
       output.match(/(?<=^\(\s*\d+\/\d+\) (?:Upgrading|Installing) )\S+/gm) ?? [],
+    listDependents: () => [],
     listRemoved: (output) => output.match(/(?<=^\(\s*\d+\/\d+\) Purging )\S+/gm) ?? [],
   };
 }

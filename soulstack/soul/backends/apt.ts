@@ -3,6 +3,7 @@
 /** Manages packages with apt and dpkg, as on Debian and Ubuntu. @module */
 
 import { failure } from "../host/failure.ts";
+import { realPathOf } from "../host/files.ts";
 import { describeExit, type Host, runChecked, runUnchecked } from "../host/host.ts";
 import { networkEnvironment } from "../host/programs.ts";
 import type { PackageTool, Request } from "./package_tool.ts";
@@ -94,6 +95,21 @@ async function findUnfinished(host: Host): Promise<{ names: string[]; command: s
   };
 }
 
+/** Reads apt's file of marks, because `apt-mark showauto` loads all package lists. */
+async function markManual(host: Host, names: readonly string[]): Promise<void> {
+  const marks = new TextDecoder().decode(
+    host.files.read(realPathOf("/var/lib/apt/extended_states")),
+  );
+  const automatic = new Set(marks.match(/(?<=^Package: )\S+(?=\n(?:.+\n)*?Auto-Installed: 1)/gm));
+  const found = names.filter((name) => automatic.has(name.replace(/:.*/, "")));
+  if (found.length === 0) return;
+  const exit = await runUnchecked(host, ["apt-mark", "manual", "--", ...found]);
+  if (exit.code === 0) return;
+  host.warnings.add(
+    `"apt autoremove" may remove ${found.join(", ")}: ${describeExit("apt-mark", exit)}`,
+  );
+}
+
 export function apt(host: Host): PackageTool {
   const options = { env: { ...networkEnvironment(), DEBIAN_FRONTEND: "noninteractive" } };
   return {
@@ -105,6 +121,7 @@ export function apt(host: Host): PackageTool {
         ? ["dpkg", "--force-confold", "--configure", "--pending"]
         : undefined,
     findUnfinished: () => findUnfinished(host),
+    markManual: (names) => markManual(host, names),
     holds: {
       async list() {
         const selections = await runChecked(host, [

@@ -88,6 +88,7 @@ export function dnf(host: Host): PackageTool {
     },
     listAdded: (output) => namesIn(output, /^(?:Upgrading|Updating|Installing).*:\n(?: .*\n)+/gm),
     listKeptBack: (output) => namesIn(output, /^Skipping packages.*:\n(?:\(.*\n)?(?: .*\n)+/gm),
+    listDependents: (output) => namesIn(output, /^Removing (?!unused).*:\n(?: .*\n)+/gm),
     listRemoved: (output) => namesIn(output, /^Removing.*:\n(?: .*\n)+/gm),
   };
 }

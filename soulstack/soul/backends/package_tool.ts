@@ -33,6 +33,10 @@ export interface PackageTool {
   readonly findUnfinished?: () => Promise<{ names: string[]; command: readonly string[] }>;
   /** Lists the packages that `upgrade` leaves out, from its simulated output. */
   readonly listKeptBack?: (output: string) => string[];
+  /** Like `listRemoved`, without the unused dependencies, if the package manager removes those. */
+  readonly listDependents?: (output: string) => string[];
+  /** Keeps packages that were installed as dependencies from being removed as unused. */
+  readonly markManual?: (names: readonly string[]) => Promise<void>;
   /** The holds, or the reason why this host has none. */
   readonly holds: Holds | string;
   /** Returns the installed version. `isWhole` is false if the installation was interrupted. */

@@ -12,8 +12,9 @@ import type { Package, PackageTool, Request } from "../backends/package_tool.ts"
 import { getPackageTool } from "../backends/packages.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import { realPathOf } from "../host/files.ts";
-import { describeExit, type Host, runChecked, runUnchecked } from "../host/host.ts";
+import { describeExit, type Host, runUnchecked } from "../host/host.ts";
 import type { Module, Params, Plan, Step } from "../host/plan.ts";
+import { packageStep, refuseDependents } from "./pkg_transaction.ts";
 
 /** apt waits for the dpkg lock by itself, but not for the lock on its package lists. */
 const LOCK_WAIT_SECONDS = 120;
@@ -41,54 +42,6 @@ interface Choice extends Package {
   readonly request?: Request;
   /** The installed version that `request` replaces. */
   readonly before?: string | undefined;
-}
-
-/** Runs a command that changes packages. Completes a transaction first that a crash has left. */
-async function transact(
-  host: Host,
-  tool: PackageTool,
-  command: readonly string[],
-): Promise<string> {
-  const exit = await runUnchecked(host, command, tool.options);
-  if (exit.code === 0) return exit.stdout;
-  const repair = tool.repairFor?.(exit);
-  if (repair === undefined) throw failure("program_failed", describeExit(command[0], exit));
-  await runChecked(host, repair, tool.options);
-  host.warnings.add(`An interrupted transaction was completed with "${repair.join(" ")}"`);
-  return await runChecked(host, command, tool.options);
-}
-
-function packageStep(
-  host: Host,
-  tool: PackageTool,
-  summary: string,
-  command: readonly string[],
-  named: readonly string[] = [],
-): Step {
-  const noteRemovals = (output: string) => {
-    const removed = tool.listRemoved(output);
-    for (const name of host.isDryRun ? removed : []) host.memory.subjects.add(`package "${name}"`);
-    if (removed.every((name) => named.includes(name))) return;
-    host.warnings.add(
-      `These packages are removed${named.length > 0 ? " together" : ""}: ${removed.join(", ")}`,
-    );
-  };
-  return {
-    summary,
-    needsRoot: true,
-    hasSideEffects: true,
-    mustFinish: true,
-    act: async () => noteRemovals(await transact(host, tool, command)),
-    async foresee() {
-      const exit = await tool.simulate(command);
-      if (exit.code === 0) return noteRemovals(exit.stdout);
-      throw unpredictable(
-        `This task would fail with the currently installed packages and package lists: ${
-          describeExit(command[0], exit)
-        }`,
-      );
-    },
-  };
 }
 
 function subjectsOf(names: readonly string[]): string[] {
@@ -295,6 +248,16 @@ async function warnAboutUnfinished(host: Host, tool: PackageTool): Promise<void>
   );
 }
 
+/** The mark does not count as a change, which would restart the service of an unchanged package. */
+async function keepInstalled(
+  host: Host,
+  tool: PackageTool,
+  choices: readonly Choice[],
+): Promise<void> {
+  await warnAboutUnfinished(host, tool);
+  if (!host.isDryRun && Deno.uid() === 0) await tool.markManual?.(choices.map(({ name }) => name));
+}
+
 export const pkgModule: Module<"pkg"> = {
   async "core.pkg.installed"(params, host) {
     const tool = getPackageTool(host);
@@ -312,7 +275,7 @@ export const pkgModule: Module<"pkg"> = {
       isUpgrade: false,
       mayRemove: params.allow_remove,
     });
-    if (steps.length === 0) await warnAboutUnfinished(host, tool);
+    if (steps.length === 0) await keepInstalled(host, tool, choices);
     return planOf(tool, choices, await withHolds(tool, choices, params.hold, steps));
   },
 
@@ -339,7 +302,7 @@ export const pkgModule: Module<"pkg"> = {
       ...await installSteps(host, tool, present, { isUpgrade: true, mayRemove }),
       ...await installSteps(host, tool, added, { isUpgrade: false, mayRemove }),
     ];
-    if (steps.length === 0) await warnAboutUnfinished(host, tool);
+    if (steps.length === 0) await keepInstalled(host, tool, present);
     const open = present.filter(({ name }) => !held.includes(name));
     if (host.isDryRun && steps.length === 0 && open.length > 0) {
       throw unpredictable(
@@ -358,7 +321,7 @@ export const pkgModule: Module<"pkg"> = {
     return await planUpgrade(host, tool);
   },
 
-  async "core.pkg.absent"({ name: asked }, host) {
+  async "core.pkg.absent"({ name: asked, allow_remove = true }, host) {
     const tool = getPackageTool(host);
     const found: Package[] = [];
     for (const name of new Set(asked)) {
@@ -386,6 +349,8 @@ export const pkgModule: Module<"pkg"> = {
       );
     }
     const summary = `remove ${found.map(({ name, version }) => `${name} ${version}`).join(", ")}`;
-    return { ...plan, steps: [packageStep(host, tool, summary, await tool.remove(names), names)] };
+    const command = await tool.remove(names);
+    if (!allow_remove) await refuseDependents(host, tool, command, names);
+    return { ...plan, steps: [packageStep(host, tool, summary, command, names)] };
   },
 };

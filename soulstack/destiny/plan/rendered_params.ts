@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Renders the parameters of a task, and refuses the values that an agent would accept although they
+ * cannot be meant: a path with an empty segment, and a mode that has lost its leading zero.
+ *
+ * @module
+ */
+
+import { isList, isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
+import type { Node } from "../document/node.ts";
+import { renderCells } from "../expression/cell.ts";
+import { EmptyValues } from "../expression/empty_values.ts";
+import { type Scope, valueIn } from "../expression/scope.ts";
+import type { Findings } from "../finding.ts";
+import { ANSIBLE } from "../modules/ansible_states.ts";
+import { MODULE_STATES } from "../modules/catalogue.ts";
+import { describeNumericMode, mayBeOctalMode, MODE_KEY } from "../modules/numeric_mode.ts";
+import type { ModuleAction } from "../source/task.ts";
+import { fieldOf, textsOf } from "../value.ts";
+
+/** Ansible's modules and plug-ins do not declare their paths, so names and values must tell. */
+const PATH_KEY = /(?:^|_)(?:paths?|dest|src|(?:ch)?dir|directory|folder|file|creates|removes)$/;
+const TEXT_KEY = /(?:^|_)(?:content|line|block|regexp?|replace|value|body|stdin|cmd|job|params)$/;
+
+/** A scalar in the parameters, with the nearest key and source node. */
+interface Scalar {
+  readonly key: string;
+  readonly value: Value;
+  readonly node: Node;
+}
+
+function scalarsOf(key: string, value: Value, node: Node): Scalar[] {
+  if (isList(value)) {
+    return value.flatMap((item, at) => scalarsOf(key, item, node.items[at] ?? node));
+  }
+  if (!isMap(value)) return [{ key, value, node }];
+  return Object.entries(value).flatMap(([name, item]) =>
+    scalarsOf(name, item, node.entries.get(name) ?? node)
+  );
+}
+
+function isPath(module: string, given: ValueMap, param: string, { key, value }: Scalar): boolean {
+  const [state, text] = [MODULE_STATES.get(module), String(value)];
+  if (state === undefined || module === ANSIBLE) {
+    return PATH_KEY.test(key) ? !text.includes("://") : /^~?\//.test(text) && !TEXT_KEY.test(key);
+  }
+  if (state.params[param]?.form?.isPath) return true;
+  // The guard of a command may test for the empty value.
+  const mayBePath = param === "args"
+    ? !given["onlyif"] && !given["unless"]
+    : param === "source" || param === "repo";
+  return mayBePath && !state.isOpen && /^\/\S*$/.test(text);
+}
+
+function mayRemoveTree(module: string, given: ValueMap): boolean {
+  return module === "core.directory.absent" || given["purge"] === true ||
+    fieldOf(given["args"] ?? given, "state") === "absent" ||
+    !MODULE_STATES.has(module) && module.endsWith(".absent");
+}
+
+function isWrongMode({ key, value, node }: Scalar, scope: Scope): boolean {
+  if (typeof value === "string" || !MODE_KEY.test(key)) return false;
+  if (node.value === value) return /^0\d/.test(node.written);
+  // An inventory is YAML 1.1, so its numbers are those that Ansible would read.
+  const traits = fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "traits");
+  return mayBeOctalMode(key, value) && !textsOf(traits ?? null).includes(String(value));
+}
+
+/** Returns the values of the parameters, and adds the refusals to `findings`. */
+export function renderParams(
+  { module, params, isUnlogged }: ModuleAction,
+  scope: Scope,
+  findings: Findings,
+): ValueMap {
+  const emptyValues = new EmptyValues(scope.emptyValues);
+  const given = renderCells(params, { ...scope, emptyValues });
+  const allowsPrefix = !mayRemoveTree(module, given);
+  for (const [param, cell] of params) {
+    // The variables of a template are no paths, and can hold the facts of every host.
+    if (param === "vars") continue;
+    for (const scalar of scalarsOf(param, given[param] ?? null, cell.node)) {
+      const { key, value, node } = scalar;
+      if (module === ANSIBLE && isWrongMode(scalar, scope)) {
+        findings.error(node.place, "mode_not_a_string", describeNumericMode(key));
+      }
+      if (typeof value !== "string" || node.value === value) continue;
+      const shown = emptyValues.showEmptySegment(value, allowsPrefix);
+      if (shown === undefined || !isPath(module, given, param, scalar)) continue;
+      const path = isUnlogged || scope.secrets.areIn(value) ? "its path" : JSON.stringify(shown);
+      findings.error(
+        node.place,
+        "path_segment_empty",
+        `Parameter "${key}" would name another path, because an expression leaves a segment of ${path} empty: give it a value, or skip the task with "when"`,
+      );
+    }
+  }
+  return given;
+}
