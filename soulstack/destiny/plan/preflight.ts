@@ -8,20 +8,27 @@
  */
 
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
+import type { Node } from "../document/node.ts";
 import { extend, type Scope } from "../expression/scope.ts";
 import { Findings, findingsOf, SourceError } from "../finding.ts";
+import { claimsOf } from "../modules/claims.ts";
+import { SENT_AS } from "../source/module_task.ts";
 import { fieldsOf } from "../source/state_changes.ts";
 import { changeState } from "../state/change.ts";
-import { mayChangeHosts, mayMakeSecrets } from "./outline.ts";
+import { textsOf } from "../value.ts";
+import { type Entry, mayChangeHosts, mayMakeSecrets } from "./outline.ts";
+import { Owners } from "./owners.ts";
 import type { Plan } from "./plan.ts";
 import { renderTask } from "./render.ts";
+import { renderParams } from "./rendered_params.ts";
 import { KEEPER } from "./results.ts";
 import { serialOf } from "./schedule.ts";
-import { View, viewOf } from "./view.ts";
+import { type Iteration, View, viewOf } from "./view.ts";
 
 /** @throws SourceError with every error that can be found before the run starts. */
 export function preflight(plan: Plan): void {
   const [view, findings] = [new View(plan), new Findings()];
+  const owners = new Owners(plan.leaves, findings);
   let areSecretsDue = false;
   const attempt = (work: () => void) =>
     findings.attempt(() => {
@@ -38,23 +45,68 @@ export function preflight(plan: Plan): void {
   const end = plan.leaves.findIndex(mayChangeHosts);
   for (const entry of end < 0 ? plan.leaves : plan.leaves.slice(0, end)) {
     areSecretsDue ||= mayMakeSecrets(entry);
+    owners.nextTask();
     const { task, reads, onchanges, onfail } = entry;
-    if (reads.length > 0 || task.action.kind === "assert" && onchanges.length + onfail.length > 0) {
-      continue;
-    }
-    attempt(() => {
-      for (const sid of entry.isOnKeeper ? [KEEPER] : plan.sids) {
-        if (view.isFor(entry, sid)) {
-          view.listIterations(entry, sid).forEach(({ scope, delegate }) =>
-            renderTask(task, scope, delegate ? plan.scopeOf(delegate) : scope)
-          );
-        }
-      }
-    });
+    if (task.action.kind === "assert" && onchanges.length + onfail.length > 0) continue;
+    if (reads.length === 0) attempt(() => preflightTask(entry, view, owners));
+    else if (readsOnlyInParams(entry)) preflightKnownParams(entry, view, owners, findings);
   }
+  owners.finish();
   areSecretsDue = plan.leaves.some(mayMakeSecrets);
   if (!plan.isPartial) attempt(() => preflightState(view, end < 0));
   findings.throwErrors();
+}
+
+function* iterationsOf(entry: Entry, view: View): Generator<Iteration & { sid: string }> {
+  for (const sid of entry.isOnKeeper ? [KEEPER] : view.plan.sids) {
+    if (!view.isFor(entry, sid)) continue;
+    for (const iteration of view.listIterations(entry, sid)) yield { ...iteration, sid };
+  }
+}
+
+function preflightTask(entry: Entry, view: View, owners: Owners): void {
+  for (const { sid, scope, delegate } of iterationsOf(entry, view)) {
+    const { module = "", params = {} } =
+      renderTask(entry.task, scope, delegate ? view.plan.scopeOf(delegate) : scope) ?? {};
+    for (const claim of claimsOf(module, params)) owners.add(claim, entry, sid, delegate ?? sid);
+  }
+}
+
+function mayReadResults(node: Node | undefined): boolean {
+  return textsOf(node?.value ?? null).some((text) => /\bregisters?\b/.test(text));
+}
+
+/** Whether the hosts, the iterations and the variables of a task are known before the run. */
+function readsOnlyInParams({ parent, task: { node }, onchanges, onfail }: Entry): boolean {
+  return !parent?.reads.length && onchanges.length + onfail.length === 0 &&
+    !["when", "where", "on", "loop", "vars", "delegate_to"].some((key) =>
+      mayReadResults(node.get(key))
+    );
+}
+
+/**
+ * Checks the parameters that read no result. The content of a file or block that does is compared
+ * as it is written. Other errors are left to the run, which may never reach the task.
+ */
+function preflightKnownParams(entry: Entry, view: View, owners: Owners, findings: Findings): void {
+  const { action } = entry.task;
+  if (action.kind !== "module") return;
+  const unknown = new Map([...action.params].filter(([, { node }]) => mayReadResults(node)));
+  const params = new Map([...action.params].filter(([name]) => !unknown.has(name)));
+  const written = Object.fromEntries([...unknown].map(([name, { node }]) => [name, node.value]));
+  const isSubjectKnown = unknown.keys().every((name) =>
+    ["content", "block", "vars"].includes(name)
+  );
+  const module = SENT_AS.get(action.module) ?? action.module;
+  if (unknown.has("onlyif") || unknown.has("unless")) return;
+  new Findings().attempt(() => {
+    for (const { sid, scope, delegate } of iterationsOf(entry, view)) {
+      const given = { ...renderParams({ ...action, params }, scope, findings), ...written };
+      for (const claim of isSubjectKnown ? claimsOf(module, given) : []) {
+        owners.add(claim, entry, sid, delegate ?? sid);
+      }
+    }
+  });
 }
 
 function preflightState(view: View, areHostsKnown: boolean): void {
