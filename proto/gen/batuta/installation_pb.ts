@@ -10,6 +10,8 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { InstallDisk } from "./disk_pb.ts";
+import { file_batuta_disk } from "./disk_pb.ts";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/installation.proto.
  */
 export const file_batuta_installation: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvaW5zdGFsbGF0aW9uLnByb3RvEgZiYXR1dGEi8gEKF01hY2hpbmVJbnN0YWxsYXRpb25TcGVjEhMKC3N5c3RlbV9kaXNrGAEgASgJEhoKEmluc3RhbGxpbmdfaW5fYm9vdBgCIAEoCRIRCglpbnN0YWxsZWQYAyABKAgSEAoIZmFpbHVyZXMYBCABKA0SFgoOZmFpbGVkX2luX2Jvb3QYBSABKAkSLAoIcmV0cnlfYXQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhUKDXJldHJ5X2luX2Jvb3QYByABKAkSDQoFZXJyb3IYCCABKAkSFQoNd2lwZWRfaW5fYm9vdBgJIAEoCSKQAQoTTWFpbnRlbmFuY2VUYXNrU3BlYxIPCgdyZXF1ZXN0GAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDQoFdGFsb3MYAyABKAkSDAoEZGlzaxgEIAEoCRIMCgRib290GAUgASgJEiwKCGRlYWRsaW5lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK8AgoZTWFpbnRlbmFuY2VUYXNrU3RhdHVzU3BlYxIPCgdyZXF1ZXN0GAEgASgJEjQKBHN0ZXAYAiABKA4yJi5iYXR1dGEuTWFpbnRlbmFuY2VUYXNrU3RhdHVzU3BlYy5TdGVwEg0KBWltYWdlGAMgASgJEhEKCXNjaGVtYXRpYxgEIAEoCRINCgVlcnJvchgFIAEoCRIQCghmYWlsdXJlcxgGIAEoDRIsCghyZXRyeV9hdBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGQoRaW5zdGFsbGVkX2luX2Jvb3QYCCABKAkiTAoEU3RlcBILCgdQUkVQQVJFEAASCwoHSU5TVEFMTBABEgoKBlJFQk9PVBACEggKBFdBSVQQAxIICgRET05FEAQSCgoGRkFJTEVEEAViBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("ChliYXR1dGEvaW5zdGFsbGF0aW9uLnByb3RvEgZiYXR1dGEi8gEKF01hY2hpbmVJbnN0YWxsYXRpb25TcGVjEhMKC3N5c3RlbV9kaXNrGAEgASgJEhoKEmluc3RhbGxpbmdfaW5fYm9vdBgCIAEoCRIRCglpbnN0YWxsZWQYAyABKAgSEAoIZmFpbHVyZXMYBCABKA0SFgoOZmFpbGVkX2luX2Jvb3QYBSABKAkSLAoIcmV0cnlfYXQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhUKDXJldHJ5X2luX2Jvb3QYByABKAkSDQoFZXJyb3IYCCABKAkSFQoNd2lwZWRfaW5fYm9vdBgJIAEoCSK7AQoTTWFpbnRlbmFuY2VUYXNrU3BlYxIPCgdyZXF1ZXN0GAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDQoFdGFsb3MYAyABKAkSDAoEZGlzaxgEIAEoCRIMCgRib290GAUgASgJEiwKCGRlYWRsaW5lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIpCgxpbnN0YWxsX2Rpc2sYByABKAsyEy5iYXR1dGEuSW5zdGFsbERpc2sivAIKGU1haW50ZW5hbmNlVGFza1N0YXR1c1NwZWMSDwoHcmVxdWVzdBgBIAEoCRI0CgRzdGVwGAIgASgOMiYuYmF0dXRhLk1haW50ZW5hbmNlVGFza1N0YXR1c1NwZWMuU3RlcBINCgVpbWFnZRgDIAEoCRIRCglzY2hlbWF0aWMYBCABKAkSDQoFZXJyb3IYBSABKAkSEAoIZmFpbHVyZXMYBiABKA0SLAoIcmV0cnlfYXQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhkKEWluc3RhbGxlZF9pbl9ib290GAggASgJIkwKBFN0ZXASCwoHUFJFUEFSRRAAEgsKB0lOU1RBTEwQARIKCgZSRUJPT1QQAhIICgRXQUlUEAMSCAoERE9ORRAEEgoKBkZBSUxFRBAFYgZwcm90bzM", [file_batuta_disk, file_google_protobuf_timestamp]);
 
 /**
  * The progress of installing Talos on a cluster machine. A boot is identified by its WireGuard key.
@@ -145,6 +147,13 @@ export type MaintenanceTaskSpec = Message<"batuta.MaintenanceTaskSpec"> & {
    * @generated from field: google.protobuf.Timestamp deadline = 6;
    */
   deadline?: Timestamp | undefined;
+
+  /**
+   * The identity and content of that disk at the time of the request.
+   *
+   * @generated from field: batuta.InstallDisk install_disk = 7;
+   */
+  installDisk?: InstallDisk | undefined;
 };
 
 /**
