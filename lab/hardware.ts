@@ -12,7 +12,17 @@ export interface DiskHardware {
   readonly sizeBytes: number;
   readonly transport: string;
   readonly readonly?: boolean;
+  readonly model?: string;
+  readonly serial?: string;
+  /** Absent for an empty disk. An installation or a wipe deletes it. */
+  readonly content?: ForeignContent | undefined;
 }
+
+/** The content of a disk that Talos has not written. Signatures are such as `xfs` or `bluestore`. */
+export type ForeignContent =
+  | { readonly kind: "unreadable" }
+  | { readonly kind: "whole"; readonly signature: string }
+  | { readonly kind: "gpt" | "mbr"; readonly partitions: readonly string[] };
 
 /** The hardware of a machine. */
 export interface Hardware {

@@ -84,7 +84,8 @@ export const NO_QUIRKS: Readonly<Quirks> = {
 
 /** The parts of a machine that survive a loss of power. */
 export interface MachineCore {
-  readonly hardware: Hardware;
+  /** Replaced when the content of a disk is erased. */
+  hardware: Hardware;
   /** Replaced when the disk is wiped or exchanged. */
   disk: SystemDisk;
   /** The URL of the iPXE script that the firmware tries before the disk. */

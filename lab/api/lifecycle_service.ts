@@ -22,6 +22,7 @@ import { failsAt, pullInstaller, readInstallerImage } from "../images/installer_
 import { pullImage } from "../images/pull.ts";
 import { checkReady } from "../boot/power.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
+import { eraseDisk } from "../resources/disk_contents.ts";
 
 /** Exit codes of the installer. A retry cannot fix invalid input. */
 const EXIT_INVALID_INPUT = 2;
@@ -62,6 +63,7 @@ export function lifecycleService(boot: Boot): Service {
       }
       yield* streamInstaller(boot, "install", image, async () => {
         const installer = await pullInstaller(boot, image);
+        eraseDisk(boot, disk);
         // The partition table comes first, and the bootloader last.
         boot.core.disk.partitioned = disk;
         publishSystemDisk(boot);

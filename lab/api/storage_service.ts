@@ -15,6 +15,7 @@ import { type Boot, isConfigured } from "../boot/boot.ts";
 import { PARTITION_LABELS, type PartitionLabel, systemDiskPath, wipePartitions } from "../disk.ts";
 import { countCall } from "../machine_core.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
+import { eraseDisk } from "../resources/disk_contents.ts";
 
 /** Serves `storage.StorageService`. */
 export function storageService(boot: Boot, roles: ReadonlySet<string>): Service {
@@ -26,8 +27,8 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
       // Talos validates all devices before it wipes any.
       wipePartitions(boot.core.disk, devices.flatMap((device) => partitionsToWipe(boot, device)));
       publishSystemDisk(boot);
-      // Emulated data disks have no content, so only this counter records the wipe.
       for (const { device, method } of devices) {
+        eraseDisk(boot, `/dev/${device}`);
         countCall(
           boot.core,
           `BlockDeviceWipe ${device}${method === Method.ZEROES ? " ZEROES" : ""}`,

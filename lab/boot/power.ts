@@ -26,6 +26,7 @@ import { pause } from "./timing.ts";
 import { hasVolumes } from "../resources/volumes.ts";
 import { hasFullMaintenanceApi } from "../versions.ts";
 import { countCall } from "../machine_core.ts";
+import { eraseDisk } from "../resources/disk_contents.ts";
 
 /** `talosctl reboot` pauses for a second, and hangs if the machine is already back by then. */
 const FOLLOWED_STOP_MS = 2_500;
@@ -86,8 +87,10 @@ export function requestReset(boot: Boot, request: ResetRequest): void {
       await inPhase(boot, "cleanup", boot.core.pace.applyMs);
       if (request.graceful && isEtcdMember) leaveEtcd(boot);
       wipe(boot, labels);
-      // Emulated data disks have no content, so only this counter records the wipe.
-      for (const path of request.userDisksToWipe) countCall(boot.core, `WipeUserDisk ${path}`);
+      for (const path of request.userDisksToWipe) {
+        eraseDisk(boot, path);
+        countCall(boot.core, `WipeUserDisk ${path}`);
+      }
     },
   });
 }

@@ -51,6 +51,7 @@ import type { PodHost } from "../kubernetes/pod_network.ts";
 import { sandboxError } from "../kubernetes/containerd.ts";
 import { admits } from "../network/firewall.ts";
 import type { ClusterPeer, ClusterWorld } from "../world.ts";
+import { eraseDisk } from "../resources/disk_contents.ts";
 
 /** Runs a background task. A failure is logged and does not stop the machine. */
 export type Spawn = (name: string, run: () => Promise<void>) => void;
@@ -130,6 +131,7 @@ async function install(boot: Boot): Promise<void> {
   const image = config.facts.installImage ?? `ghcr.io/siderolabs/installer:${boot.version}`;
   const installer = await pullInstaller(boot, image);
   await inPhase(boot, "install", core.pace.installMs);
+  eraseDisk(boot, disk);
   if (failsAt(core, image, "install")) {
     // The partition table comes first, and the bootloader last.
     core.disk.partitioned = disk;

@@ -118,6 +118,8 @@ function publishDisks(boot: Boot): void {
         sectorSize: 512n,
         readonly: disk.readonly ?? false,
         transport: disk.transport,
+        model: disk.model ?? "",
+        serial: disk.serial ?? "",
         rotational: false,
         devPath: `/dev/${disk.name}`,
         prettySize: `${Math.round(disk.sizeBytes / 1e9)} GB`,

@@ -28,6 +28,7 @@ import {
 } from "../disk.ts";
 import { isTree } from "../machine_config.ts";
 import { isRecentTalos } from "../versions.ts";
+import { publishDiskContents } from "./disk_contents.ts";
 
 /** Sizes of partitions in bytes; EPHEMERAL takes the rest of the disk. */
 const SIZES: Readonly<Partial<Record<PartitionLabel, bigint>>> = {
@@ -71,6 +72,11 @@ export function publishSystemDisk(boot: Boot): void {
   boot.hasSeenMeta ||= path !== undefined;
   if (path === undefined) {
     boot.resources.remove("SystemDisks.block.talos.dev", "system-disk");
+    for (const { name } of boot.core.hardware.disks.filter(({ content }) => !content)) {
+      for (const index of PARTITION_LABELS.keys()) {
+        boot.resources.remove("DiscoveredVolumes.block.talos.dev", `${name}${index + 1}`);
+      }
+    }
   } else {
     boot.resources.put(
       "SystemDisks.block.talos.dev",
@@ -82,6 +88,7 @@ export function publishSystemDisk(boot: Boot): void {
       }),
     );
   }
+  publishDiskContents(boot);
   for (const [index, label] of PARTITION_LABELS.entries()) {
     publishVolume(boot, label, path && `${path}${index + 1}`);
     if (path !== undefined) publishContent(boot, label, path, index + 1);
