@@ -171,6 +171,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "resources/",
       "proto/gen/",
       "adapters/kubernetes/objects.ts",
+      "talos/disk_content.ts",
       "talos/config/",
     ],
     type: ADAPTERS,

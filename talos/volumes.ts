@@ -10,6 +10,7 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { fromBinary } from "@bufbuild/protobuf";
 import {
+  DeviceSpecSchema,
   DiscoveredVolumeSpecSchema,
   type DiskSpec,
   DiskSpecSchema,
@@ -25,6 +26,8 @@ import {
 import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { SEPARATE_VOLUMES } from "./config/encryption.ts";
 import type { TalosSession } from "./session.ts";
+import type { DiskContent } from "../proto/gen/batuta/disk_pb.ts";
+import { diskContentsOf } from "./disk_content.ts";
 
 /** A disk of a machine. */
 export interface MachineDisk {
@@ -34,6 +37,8 @@ export interface MachineDisk {
   readonly isSystemDisk: boolean;
   /** The labels of the system disk's partitions that contain data; only with `withPartitions`. */
   readonly filledPartitions?: readonly string[];
+  /** The content of any other disk, if it is known; only with `withPartitions`. */
+  readonly content?: DiskContent | undefined;
 }
 
 type State = TalosSession["state"];
@@ -47,14 +52,16 @@ export async function readDisks(
 ): Promise<readonly MachineDisk[]> {
   const [system] = await list(state, "SystemDisks", SystemDiskSpecSchema, options);
   const disks = await list(state, "Disks", DiskSpecSchema, options);
-  const volumes = withPartitions && system !== undefined
-    ? await list(state, "DiscoveredVolumes", DiscoveredVolumeSpecSchema, options)
-    : undefined;
+  const specsOf = async <S extends DescMessage>(kind: string, schema: S) =>
+    withPartitions ? (await listIfKnown(state, kind, schema, options)).map(([, spec]) => spec) : [];
+  const volumes = await specsOf("DiscoveredVolumes", DiscoveredVolumeSpecSchema);
+  const contents = diskContentsOf(volumes, await specsOf("BlockDevices", DeviceSpecSchema));
   return disks.map(([name, spec]) => {
     const isSystemDisk = system !== undefined && system[1].devPath === spec.devPath;
-    if (!isSystemDisk || volumes === undefined) return { name, spec, isSystemDisk };
+    if (!withPartitions) return { name, spec, isSystemDisk };
+    if (!isSystemDisk) return { name, spec, isSystemDisk, content: contents.get(spec.devPath) };
     // The `name` of a volume is the type of its content, such as `xfs` or `luks`.
-    const filledPartitions = volumes.map(([, volume]) => volume)
+    const filledPartitions = volumes
       .filter((volume) => volume.parentDevPath === spec.devPath && volume.name !== "")
       .map(({ partitionLabel }) => partitionLabel);
     return { name, spec, isSystemDisk, filledPartitions };
@@ -98,8 +105,17 @@ export async function readVolumes(
 }
 
 function listVolumes(state: State, options: CallOptions) {
-  return list(state, "VolumeStatuses", VolumeStatusSpecSchema, options).catch((error) => {
-    // This Talos version has no VolumeStatus resources.
+  return listIfKnown(state, "VolumeStatuses", VolumeStatusSpecSchema, options);
+}
+
+function listIfKnown<S extends DescMessage>(
+  state: State,
+  kind: string,
+  schema: S,
+  options: CallOptions,
+) {
+  return list(state, kind, schema, options).catch((error) => {
+    // This Talos version has no such resources.
     if (codeOf(error) === "permissionDenied") return [];
     throw error;
   });

@@ -16,9 +16,11 @@ import * as runtime from "./runtime.ts";
  */
 export const CACHED_TYPES: readonly ResourceType[] = [
   network.TalosAddressStatus,
+  hardware.TalosBlockDevice,
   runtime.TalosBootID,
   TalosConfigHash,
   runtime.TalosDiagnostic,
+  hardware.TalosDiscoveredVolume,
   hardware.TalosDisk,
   cluster.TalosEtcdMember,
   runtime.TalosExtensionStatus,

@@ -3,7 +3,12 @@
 /** The cached Talos resources about a machine's hardware. @module */
 
 import { defineResource } from "../../lib/cosi/resource.ts";
-import { DiskSpecSchema, SystemDiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
+import {
+  DeviceSpecSchema,
+  DiscoveredVolumeSpecSchema,
+  DiskSpecSchema,
+  SystemDiskSpecSchema,
+} from "../../proto/gen/talos/resource/block_pb.ts";
 import {
   MemoryModuleSpecSchema,
   PCIDeviceSpecSchema,
@@ -11,6 +16,20 @@ import {
   SystemInformationSpecSchema,
 } from "../../proto/gen/talos/resource/hardware_pb.ts";
 import { READABLE } from "./access.ts";
+
+/** A disk or a partition that the machine's kernel knows; the ID ends in its name. */
+export const TalosBlockDevice = defineResource({
+  type: "BlockDevices.block.talos.dev",
+  schema: DeviceSpecSchema,
+  ...READABLE,
+});
+
+/** The content that Talos has found on a disk or a partition; the ID ends in its name. */
+export const TalosDiscoveredVolume = defineResource({
+  type: "DiscoveredVolumes.block.talos.dev",
+  schema: DiscoveredVolumeSpecSchema,
+  ...READABLE,
+});
 
 /** A disk of the machine; the ID ends in its name. */
 export const TalosDisk = defineResource({

@@ -16,6 +16,7 @@ import * as hardware from "../../resources/talos_cache/hardware.ts";
 import * as network from "../../resources/talos_cache/network.ts";
 import * as runtime from "../../resources/talos_cache/runtime.ts";
 import type { CachedKind, CachedResource } from "../../talos/reflector.ts";
+import { isUnnamedPartition } from "../../talos/disk_content.ts";
 
 /** Namespaces on a machine by the group in the type's name; fixed by Talos. */
 const NAMESPACE_OF_GROUP: Readonly<Record<string, string>> = {
@@ -93,6 +94,8 @@ function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>) => boolea
  * routes, which would be writes to the state.
  */
 const FILTERED: ReadonlyMap<string, CachedKind> = new Map([
+  keep(hardware.TalosBlockDevice, isUnnamedPartition),
+  keep(hardware.TalosDiscoveredVolume, ({ devPath }) => !devPath.startsWith("/dev/loop")),
   keep(hardware.TalosPCIDevice, ({ classId }) => !CHIPSET_CLASSES.has(parseInt(classId, 16))),
   keep(network.TalosAddressStatus, ({ scope }) => scope === NethelpersScope.SCOPE_GLOBAL),
   keep(network.TalosLinkStatus, ({ kind }) => !MINOR_LINKS.has(kind)),

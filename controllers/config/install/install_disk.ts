@@ -5,7 +5,8 @@
  * selection is an error.
  *
  * Users select by path, by symlink, or by a CEL expression, whose first match by path is used. The
- * default is the smallest disk that is large enough. A USB disk is the last choice, because it is
+ * default is the smallest empty disk that is large enough, or a machine's only disk unless it holds
+ * data other than an operating system. USB disks count only if there is no other, because they are
  * often the boot media.
  *
  * @module
@@ -14,6 +15,13 @@
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
 import { isVirtualDisk } from "../../machines/inventory/inventory.ts";
 import { compileDiskSelector } from "./disk_selector.ts";
+import {
+  describeDisk,
+  isEmptyDisk,
+  pathOfDevice,
+  pathOfName,
+} from "../../../resources/machine/disks.ts";
+import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
 
 /** The user's selection: a path or an expression. The other field is empty. */
 export interface WantedDisk {
@@ -49,7 +57,7 @@ export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDis
   const system = devices.filter(({ systemDisk }) => systemDisk).map(pathOfDevice);
   const volumes = new Set<BlockDevice>();
   for (const device of devices) {
-    for (const member of device.secondaryDisks.map(pathOf)) {
+    for (const member of device.secondaryDisks.map(pathOfName)) {
       // A member that is not a disk is a partition, such as sda2 or nvme0n1p2.
       const disk = paths.has(member) ? member : member.replace(/(?:(?<=\d)p)?\d{1,3}$/, "");
       if (system.includes(disk)) volumes.add(device);
@@ -64,7 +72,7 @@ export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDis
       skipReason: volumes.has(device)
         ? "it is a volume on the system disk"
         : skipReasonOf(device, devPath, users.get(devPath)),
-      members: device.secondaryDisks.map(pathOf),
+      members: device.secondaryDisks.map(pathOfName),
     };
   }).sort((a, b) => a.devPath < b.devPath ? -1 : a.devPath > b.devPath ? 1 : 0);
 }
@@ -94,15 +102,6 @@ function none(message: string): InstallDiskChoice {
   return { disk: "", message };
 }
 
-/** Some machines report only the name of a disk. */
-function pathOfDevice({ devPath, linuxName, name }: BlockDevice): string {
-  return pathOf(devPath || linuxName || name);
-}
-
-function pathOf(name: string): string {
-  return name === "" || name.startsWith("/") ? name : `/dev/${name}`;
-}
-
 function skipReasonOf(device: BlockDevice, devPath: string, user: string | undefined): string {
   if (devPath === "") return "it has no name";
   if (device.cdrom) return "it is a CD drive";
@@ -112,16 +111,30 @@ function skipReasonOf(device: BlockDevice, devPath: string, user: string | undef
   return device.size < MINIMUM_BYTES ? "it is smaller than 5 GB" : "";
 }
 
-function automatic(disks: readonly CheckedDisk[]): InstallDiskChoice {
-  const usable = disks.filter(({ skipReason }) => skipReason === "");
+/** The physical disks that are large enough, also those that a RAID or LVM uses. */
+function physicalDisksOf(disks: readonly CheckedDisk[]): readonly CheckedDisk[] {
   // Most devices that are built on other disks are not bootable, and may contain data.
-  const plain = usable.filter(({ members }) => members.length === 0);
-  const fixed = plain.filter(({ device }) => device.transport !== "usb");
-  const [first] = (fixed.length > 0 ? fixed : plain).toSorted((a, b) =>
-    a.device.size < b.device.size ? -1 : a.device.size > b.device.size ? 1 : 0
+  const plain = disks.filter(({ device, devPath, members }) =>
+    members.length === 0 && skipReasonOf(device, devPath, undefined) === ""
   );
+  const fixed = plain.filter(({ device }) => device.transport !== "usb");
+  return fixed.length > 0 ? fixed : plain;
+}
+
+function automatic(disks: readonly CheckedDisk[]): InstallDiskChoice {
+  const physical = physicalDisksOf(disks);
+  const candidates = physical.filter(({ skipReason }) => skipReason === "");
+  const [first] = candidates.filter(({ device }) =>
+    isEmptyDisk(device) || physical.length === 1 && device.content?.kind !== Kind.DATA
+  ).toSorted((a, b) => a.device.size < b.device.size ? -1 : a.device.size > b.device.size ? 1 : 0);
   if (first !== undefined) return { disk: first.devPath, message: "" };
-  const [built] = usable;
+  if (candidates.length > 0) {
+    const listed = candidates.map(({ device, devPath }) =>
+      describeDisk({ ...device, path: devPath })
+    );
+    return none(`no disk is empty: ${listed.join("; ")}; select the install disk, or wipe one`);
+  }
+  const [built] = disks.filter(({ skipReason }) => skipReason === "");
   return none(
     built === undefined
       ? `the machine has no disk that can be used: ${reasonsOf(disks)}`

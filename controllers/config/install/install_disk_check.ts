@@ -28,11 +28,14 @@ export async function confirmInstallDisk(
   disk: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const disks = await talos.readDisks(target, { signal });
+  const disks = await talos.readDisks(target, { signal, withPartitions: true });
   // The selection does not matter if Talos is already installed.
   if (disks.some(({ isSystemDisk }) => isSystemDisk)) return;
-  const devices = disks.map(({ name, spec }) =>
-    create(MachineStatusSpec_HardwareStatus_BlockDeviceSchema, blockDevice(name, spec))
+  const devices = disks.map(({ name, spec, content }) =>
+    create(MachineStatusSpec_HardwareStatus_BlockDeviceSchema, {
+      ...blockDevice(name, spec),
+      content,
+    })
   );
   const chosen = chosenBy(requested);
   const choice = "conflict" in chosen

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { planMachineInstallDiskStatus } from "./machine_install_disk_status.ts";
+import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const GB = 1_000_000_000n;
@@ -21,14 +22,21 @@ const HDD = { devPath: "/dev/sda", size: 100n * GB };
 const CD = { devPath: "/dev/sr0", size: 10n * GB, cdrom: true };
 const STICK = { devPath: "/dev/sdc", size: 10n * GB, readonly: true };
 
-type Device = MessageInitShape<typeof MachineStatusSpec_HardwareStatus_BlockDeviceSchema>;
+type Device = Exclude<
+  MessageInitShape<typeof MachineStatusSpec_HardwareStatus_BlockDeviceSchema>,
+  Message
+>;
 
 function choose(
   blockdevices: readonly Device[],
   wanted?: { disk?: string; diskSelector?: string },
   patches: string[] = [],
 ) {
-  const status = fakeResource(MachineStatus, ID, { hardware: { blockdevices: [...blockdevices] } });
+  const status = fakeResource(MachineStatus, ID, {
+    hardware: {
+      blockdevices: blockdevices.map((each) => ({ content: { kind: Kind.EMPTY }, ...each })),
+    },
+  });
   const plan = planMachineInstallDiskStatus(status, {
     config: wanted && fakeResource(MachineInstallDiskConfig, ID, wanted),
     patches: fakeResource(ClusterMachineConfigPatch, ID, { patches }),
@@ -269,4 +277,17 @@ Deno.test("planMachineInstallDiskStatus() skips a disk whose partition another d
     { devPath: "/dev/nvme0n12", size: 900n * GB },
   ];
   strictEqual(choose(disks).disk, "/dev/nvme0n12");
+});
+
+Deno.test("planMachineInstallDiskStatus() takes no disk with data or unknown content", () => {
+  const ceph = { kind: Kind.DATA, summary: "Ceph bluestore" };
+  const system = { kind: Kind.OPERATING_SYSTEM, summary: "2 partitions" };
+  const usb = { devPath: "/dev/sdu", size: 30n * GB, transport: "usb" };
+  for (const content of [ceph, system, undefined]) {
+    strictEqual(choose([{ ...HDD, content }, NVME]).disk, "/dev/nvme0n1");
+    strictEqual(choose([{ ...HDD, content }, { ...NVME, content }, usb]).disk, "");
+  }
+  strictEqual(choose([{ ...HDD, content: system }, usb, CD]).disk, "/dev/sda");
+  const { disk, message } = choose([{ ...HDD, content: ceph }, usb]);
+  deepStrictEqual([disk, message?.includes("/dev/sda (100 GB, Ceph bluestore)")], ["", true]);
 });

@@ -35,15 +35,19 @@ import {
   TalosVersion,
 } from "../../../resources/talos_cache/runtime.ts";
 import {
+  TalosBlockDevice,
+  TalosDiscoveredVolume,
   TalosDisk,
   TalosMemoryModule,
   TalosProcessor,
   TalosSystemDisk,
 } from "../../../resources/talos_cache/hardware.ts";
+import { diskContentsOf } from "../../../talos/disk_content.ts";
 
 /** The cached Talos resources of one machine. */
 export const COPY_INPUTS = {
   addresses: many(TalosAddressStatus, LABEL_CACHED_MACHINE),
+  devices: many(TalosBlockDevice, LABEL_CACHED_MACHINE),
   diagnostics: many(TalosDiagnostic, LABEL_CACHED_MACHINE),
   disks: many(TalosDisk, LABEL_CACHED_MACHINE),
   extensions: many(TalosExtensionStatus, LABEL_CACHED_MACHINE),
@@ -58,6 +62,7 @@ export const COPY_INPUTS = {
   securityStates: many(TalosSecurityState, LABEL_CACHED_MACHINE),
   systemDisks: many(TalosSystemDisk, LABEL_CACHED_MACHINE),
   versions: many(TalosVersion, LABEL_CACHED_MACHINE),
+  volumes: many(TalosDiscoveredVolume, LABEL_CACHED_MACHINE),
 };
 
 /** The cached resources from which an inventory is built. */
@@ -112,10 +117,16 @@ function hardwareOf(copies: MachineCopies) {
 
 /** Converts a machine's disks to the format of MachineStatus. */
 export function blockDevicesOf(
-  { disks, systemDisks }: Pick<MachineCopies, "disks" | "systemDisks">,
+  copies: Pick<MachineCopies, "disks" | "systemDisks" | "volumes" | "devices">,
 ) {
+  const { disks, systemDisks, volumes, devices } = copies;
+  const contents = diskContentsOf(volumes.map(({ spec }) => spec), devices.map(({ spec }) => spec));
   return disks.filter(({ spec }) => !isVirtualDisk(spec.devPath))
-    .map(({ metadata, spec }) => blockDevice(metadata.id, spec, systemDisks[0]?.spec.devPath));
+    .map(({ metadata, spec }) => blockDevice(metadata.id, spec, systemDisks[0]?.spec.devPath))
+    .map((disk) => ({
+      ...disk,
+      content: disk.systemDisk ? undefined : contents.get(disk.devPath),
+    }));
 }
 
 /** Whether a disk is a virtual kernel device that does not survive a reboot: loop, RAM or zram. */

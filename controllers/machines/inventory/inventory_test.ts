@@ -24,6 +24,8 @@ import { formatMac, inventoryOf, type MachineCopies } from "./inventory.ts";
 
 const NOTHING: MachineCopies = {
   addresses: [],
+  devices: [],
+  volumes: [],
   diagnostics: [],
   disks: [],
   extensions: [],

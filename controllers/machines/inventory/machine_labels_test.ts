@@ -27,6 +27,8 @@ const link = { type: NethelpersLinkType.LINK_ETHER, linkState: true };
 
 const INVENTORY = inventoryOf({
   addresses: [],
+  devices: [],
+  volumes: [],
   diagnostics: [],
   disks: [
     fakeResource(TalosDisk, "m/sda", { devPath: "/dev/sda", size: 100n * GIB }),

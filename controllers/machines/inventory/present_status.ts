@@ -14,12 +14,12 @@ import { derived, type Found, group, one, quiet } from "../../../lib/cosi/inputs
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
 
-const { disks, systemDisks, extensions, versions } = COPY_INPUTS;
+const { disks, systemDisks, volumes, devices, extensions, versions } = COPY_INPUTS;
 
 /** The status of the machine with the primary's ID. */
 export const PRESENT_STATUS = derived({
   status: one(MachineStatus),
-  copies: quiet(group({ disks, systemDisks, extensions, versions })),
+  copies: quiet(group({ disks, systemDisks, volumes, devices, extensions, versions })),
 }, ({ status, copies }): Found<typeof MachineStatus> => {
   const talosVersion = copies.versions[0]?.spec.version;
   if (status === undefined || talosVersion === undefined) return status;

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Identifies and describes the disks of a machine, for the server and its clients. @module */
+
+import { create } from "@bufbuild/protobuf";
+import {
+  type DiskContent,
+  DiskContent_Kind as Kind,
+  type InstallDisk,
+  InstallDiskSchema,
+} from "../../proto/gen/batuta/disk_pb.ts";
+import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../proto/gen/omni/specs_pb.ts";
+
+/** Some machines report only the name of a disk. */
+export function pathOfDevice({ devPath, linuxName, name }: BlockDevice): string {
+  return pathOfName(devPath || linuxName || name);
+}
+
+/** Turns `sda` into `/dev/sda`. */
+export function pathOfName(name: string): string {
+  return name === "" || name.startsWith("/") ? name : `/dev/${name}`;
+}
+
+/**
+ * Gives each disk of a machine an ID: its size, and the first of its WWID or serial number, its bus
+ * path and its device path that no other disk of that size has. Virtual disks often have no serial
+ * number, and USB enclosures repeat theirs.
+ */
+export function identifyDisks(devices: readonly BlockDevice[]): InstallDisk[] {
+  const keysOf = ({ size, wwid, serial, busPath }: BlockDevice): string[] => [
+    ...wwid || serial ? [`${size}:${wwid || serial}`] : [],
+    ...busPath ? [`${size}:${wwid || serial}:${busPath}`] : [],
+  ];
+  const uses = Map.groupBy(devices.flatMap(keysOf), (key) => key);
+  return devices.map((device) => {
+    const { model, size, serial, wwid, content } = device;
+    const path = pathOfDevice(device);
+    const id = keysOf(device).find((key) => uses.get(key)?.length === 1) ??
+      `${size}:${wwid || serial}:${path}`;
+    return create(InstallDiskSchema, { id, path, model, size, serial: serial || wwid, content });
+  });
+}
+
+/** Whether a disk is known to be empty. */
+export function isEmptyDisk({ content }: Pick<InstallDisk, "content">): boolean {
+  return content?.kind === Kind.EMPTY;
+}
+
+/** Such as "empty" or "Ceph bluestore". */
+export function describeContent(content: DiskContent | undefined): string {
+  if (content === undefined) return "unknown content";
+  if (content.kind === Kind.EMPTY) return "empty";
+  return content.kind === Kind.DATA ? content.summary : `an operating system on ${content.summary}`;
+}
+
+/** Such as "/dev/sda (Samsung PM893, 960 GB, empty)". */
+export function describeDisk(
+  { path, model, size, content }: Pick<InstallDisk, "path" | "model" | "size" | "content">,
+): string {
+  const parts = [model.trim(), `${Math.round(Number(size) / 1e9)} GB`, describeContent(content)];
+  return `${path} (${parts.filter(Boolean).join(", ")})`;
+}
