@@ -25,6 +25,9 @@ export interface Bundles {
 /** The size of each bundle in bytes, in the order of the archive. */
 type Index = readonly (readonly [name: string, size: number])[];
 
+/** An open file on disk, or one that `deno compile` has embedded. */
+export type ArchiveFile = Pick<Deno.FsFile, "seekSync" | "readSync">;
+
 const SIZE_DIGITS = 8;
 
 /** Returns the bundles of this thread, or `undefined` when running from source. */
@@ -42,10 +45,13 @@ export function archiveOf(bundles: Readonly<Record<string, string>>): Uint8Array
 }
 
 /** Reads the archive at the end of an open file. The file must stay open. */
-export function openArchive(file: Deno.FsFile): Bundles["read"] {
+export function openArchive(file: ArchiveFile): Bundles["read"] {
+  // An embedded file inverts the sign of an offset from its end, so only 0 works in both kinds.
+  const end = file.seekSync(0, Deno.SeekMode.End);
   const readAt = (fromEnd: number, size: number): Uint8Array<ArrayBuffer> => {
+    if (fromEnd > end) throw new Error("the file is truncated");
     const bytes = new Uint8Array(size);
-    file.seekSync(-fromEnd, Deno.SeekMode.End);
+    file.seekSync(end - fromEnd, Deno.SeekMode.Start);
     for (let at = 0; at < size;) {
       const count = file.readSync(bytes.subarray(at));
       if (!count) throw new Error("the file is truncated");

@@ -3,6 +3,7 @@
 import { deepStrictEqual, rejects, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { archiveOf, openArchive, runBundle } from "./bundles.ts";
+import { openEmbeddedFile } from "./testing_embedded_file.ts";
 
 Deno.test("an archive is read from the end of a file, also after the file is removed", () => {
   const path = Deno.makeTempFileSync();
@@ -15,6 +16,16 @@ Deno.test("an archive is read from the end of a file, also after the file is rem
   deepStrictEqual(texts, ["end", "μs", "", undefined]);
   file.truncateSync(bytes.length - 1);
   throws(() => openArchive(file), /does not end with the index/);
+});
+
+Deno.test("an archive is read from a file that deno compile has embedded", () => {
+  const bytes = Buffer.concat(archiveOf({ a: "first", b: "second" }));
+  const read = openArchive(openEmbeddedFile(bytes));
+  deepStrictEqual(["b", "a"].map((name) => new TextDecoder().decode(read(name))), [
+    "second",
+    "first",
+  ]);
+  throws(() => openArchive(openEmbeddedFile(bytes.subarray(1)))("a"), /truncated/);
 });
 
 Deno.test("runBundle() rejects if a bundle does not compile, or fails later", async () => {

@@ -132,16 +132,27 @@ Deno.test({
   },
 });
 
+/** Starts the launcher as the runtime of `deno compile` does, with the archive as an embedded file. */
+const COMPILED_START = `
+import { openEmbeddedFile } from "${
+  import.meta.resolve("../../lib/base/testing_embedded_file.ts")
+}";
+Object.defineProperty(Deno, "build", { value: { ...Deno.build, standalone: true } });
+const { openSync } = Deno;
+Deno.openSync = (path, options) =>
+  String(path) === import.meta.resolve("./bundles")
+    ? openEmbeddedFile(Deno.readFileSync(path))
+    : openSync(path, options);
+await import("./main.js");
+`;
+
 // `deno compile` needs a download, so this runs its input with the flags that it would embed.
 fullTest("the input of deno compile runs ctl, the lab and its web interface", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const main = fileURLToPath(new URL("../../main.ts", import.meta.url));
     await writeCompilerInput(folder, await bundleProgram(main));
-    // Only a compiled executable has this property. It selects the embedded web interface.
-    const start =
-      'Object.defineProperty(Deno, "build", { value: { ...Deno.build, standalone: true } });';
-    await Deno.writeTextFile(`${folder}/start.js`, `${start} await import("./main.js");`);
+    await Deno.writeTextFile(`${folder}/start.js`, COMPILED_START);
     const flags = ["run", "--no-config", ...compilerFlags(), `${folder}/start.js`];
     match(await probe(Deno.execPath(), [...flags, "ctl", "--help"]), /^Usage: batuta ctl/);
     await visitLab([Deno.execPath(), ...flags]);
