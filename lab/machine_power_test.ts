@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type Clock, systemClock } from "../lib/base/clock.ts";
+import { ContainerdNamespace } from "../proto/gen/talos/common_pb.ts";
 import { ImageService, LifecycleService, MachineService } from "../proto/gen/talos/machine_pb.ts";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
 import { createClient } from "../lib/rpc/client.ts";
@@ -136,7 +137,9 @@ Deno.test("startMachine() of Talos 1.14 installs by call and never reboots for a
     await api.serviceList({});
     await assert.rejects(() => api.bootstrap({}), failsWith("failedPrecondition"));
     await assert.rejects(() => install("/dev/vda"), failsWith("notFound"));
-    await drain(images.pull({ imageRef: imageName }));
+    await assert.rejects(drain(images.pull({ imageRef: imageName })), failsWith("invalidArgument"));
+    const containerd = { namespace: ContainerdNamespace.NS_SYSTEM };
+    await drain(images.pull({ containerd, imageRef: imageName }));
     await assert.rejects(() => install("/dev/sdz"), failsWith("invalidArgument"));
     await assert.rejects(
       () => drain(lifecycle.upgrade({ source: { imageName } })),

@@ -10,6 +10,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { codeOf } from "../lib/base/errors.ts";
 import { ContainerdNamespace } from "../proto/gen/talos/common_pb.ts";
 import { ManifestSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
+import { pullCriImage } from "./images.ts";
 import type { TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 
@@ -37,7 +38,7 @@ export function createKubernetesCalls(sessions: Pick<TalosSessions, "open">): Ku
     pullImage: async (target, reference, isKubelet, signal) => {
       const namespace = isKubelet ? ContainerdNamespace.NS_SYSTEM : ContainerdNamespace.NS_CRI;
       try {
-        await sessions.open(target).machine.imagePull({ namespace, reference }, {
+        await pullCriImage(sessions.open(target), namespace, reference, {
           signal,
           timeoutMs: PULL_TIMEOUT_MS,
         });

@@ -14,6 +14,7 @@ import { StatusSpecSchema } from "../proto/gen/talos/resource/time_pb.ts";
 import { TimeService } from "../proto/gen/talos/time_pb.ts";
 import { createClient } from "../lib/rpc/client.ts";
 import { findOnMachine, specOf } from "./components.ts";
+import { listCriImages, pullCriImage } from "./images.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 
@@ -69,20 +70,20 @@ export function probeCalls(sessions: Pick<TalosSessions, "open">): ProbeCalls {
       return errors.includes(undefined) ? "" : formatError(errors[0] ?? "no server is configured");
     },
     probeRegistry: async (target, repository, { signal }) => {
-      const request = {
-        namespace: ContainerdNamespace.NS_SYSTEM,
-        reference: `${repository}:batuta-probe`,
-      };
-      const error = await failureOf(
-        sessions.open(target).machine.imagePull(request, { signal, timeoutMs: PROBE_MS }),
-        signal,
+      const pull = pullCriImage(
+        sessions.open(target),
+        ContainerdNamespace.NS_SYSTEM,
+        `${repository}:batuta-probe`,
+        { signal, timeoutMs: PROBE_MS },
       );
+      const error = await failureOf(pull, signal);
       return error === undefined || codeOf(error) === "notFound" ? "" : formatError(error);
     },
     listPodImages: async (target, { signal }) => {
       const images: { name: string; size: bigint }[] = [];
-      const list = sessions.open(target).machine.imageList(
-        { namespace: ContainerdNamespace.NS_CRI },
+      const list = listCriImages(
+        sessions.open(target),
+        ContainerdNamespace.NS_CRI,
         { signal, timeoutMs: PROBE_MS },
       );
       for await (const { name, digest, size } of list) {

@@ -13,6 +13,7 @@ import { talosMinor } from "../lib/lang/version.ts";
 import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { RebootRequest_Mode, UpgradeRequest_RebootMode } from "../proto/gen/talos/machine_pb.ts";
+import { pullCriImage } from "./images.ts";
 import { CONTAINERD, followInstaller } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
@@ -155,10 +156,10 @@ async function pull(
     for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: what.image }, options));
     return;
   }
-  // The older call needs the CRI containerd, which may not run on an unhealthy machine.
+  // `MachineService.Upgrade` uses the CRI containerd, which may not run on an unhealthy machine.
   if (what.state !== "healthy") return;
   try {
-    await machine.imagePull({ namespace: CONTAINERD.namespace, reference: what.image }, options);
+    await pullCriImage({ machine, images }, CONTAINERD.namespace, what.image, options);
   } catch (error) {
     if (codeOf(error) !== "unimplemented") throw error;
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * LifecycleService and ImageService, with which Talos 1.13 and later is installed and upgraded.
+ * LifecycleService, with which Talos 1.13 and later is installed and upgraded.
  *
  * @module
  */
@@ -10,7 +10,6 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
 import {
-  ImageService,
   LifecycleService,
   type LifecycleServiceInstallProgressSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
@@ -19,7 +18,6 @@ import type { Boot } from "../boot/boot.ts";
 import { writeSystem } from "../boot/boot_entries.ts";
 import { systemDiskPath } from "../disk.ts";
 import { failsAt, pullInstaller, readInstallerImage } from "../images/installer_image.ts";
-import { pullImage } from "../images/pull.ts";
 import { checkReady } from "../boot/power.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
@@ -94,31 +92,6 @@ export function lifecycleService(boot: Boot): Service {
         }
         writeSystem(boot, image, await pullInstaller(boot, image));
       });
-    },
-  });
-}
-
-/** Serves `machine.ImageService`. */
-export function imageService(boot: Boot): Service {
-  return implementService(ImageService, {
-    list: async function* () {
-      for (const name of boot.images) yield await Promise.resolve({ name, size: 1_000_000n });
-    },
-    pull: async function* ({ imageRef }) {
-      if (!/^[^\s]+:[^\s:/]+$/.test(imageRef)) {
-        throw new CodedError("invalidArgument", `invalid image reference "${imageRef}"`);
-      }
-      await boot.core.clock.sleep(boot.core.pace.applyMs, boot.signal);
-      if (readInstallerImage(imageRef) !== undefined) await pullInstaller(boot, imageRef);
-      else if (boot.core.pullsImages) await pullImage(boot, imageRef);
-      boot.images.add(imageRef);
-      yield { response: { case: "name", value: imageRef } };
-    },
-    remove: ({ imageRef }) => {
-      if (!boot.images.delete(imageRef)) {
-        throw new CodedError("notFound", `image "${imageRef}" not found`);
-      }
-      return {};
     },
   });
 }

@@ -3,7 +3,6 @@
 /** Talos's MachineService: configuration, power, META, services and files. @module */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import { ContainerdNamespace } from "../../proto/gen/talos/common_pb.ts";
 import {
   MachineService,
   RebootRequest_Mode,
@@ -16,11 +15,7 @@ import type { Boot } from "../boot/boot.ts";
 import { switchEntries, upgradeAndReboot } from "../boot/boot_entries.ts";
 import { snapshotHandlers } from "./snapshot_calls.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
-import { pullInstaller, readInstallerImage } from "../images/installer_image.ts";
-import { deadRegistryError, pullImage } from "../images/pull.ts";
-import { findImage } from "../node/images.ts";
-import { digestOf, podImagesOf } from "../images/workload_images.ts";
-import { faultOfImage } from "../kubernetes/components.ts";
+import { imageHandlers } from "./image_calls.ts";
 import { logHandlers } from "./log_calls.ts";
 import { checkReady, requestReboot, requestReset, requestShutdown } from "../boot/power.ts";
 import { setMeta } from "../boot/status.ts";
@@ -156,34 +151,6 @@ function metaHandlers(boot: Boot): MachineHandlers {
     metaDelete: ({ key }) => {
       checkKey(key);
       if (!setMeta(boot, key, undefined)) throw new CodedError("notFound", "key not found");
-      return { messages: [{}] };
-    },
-  };
-}
-
-function imageHandlers(boot: Boot): MachineHandlers {
-  return {
-    imageList: async function* ({ namespace }) {
-      const names = namespace === ContainerdNamespace.NS_CRI ? podImagesOf(boot) : boot.images;
-      for (const name of names) {
-        const { site } = boot.core.world;
-        const digest = (site && findImage(site.images, name)?.digest) ?? digestOf(name);
-        yield await Promise.resolve({ name, digest, size: 1_000_000n });
-      }
-    },
-    imagePull: async ({ reference }) => {
-      if (!/^[^\s]+:[^\s:/]+$/.test(reference)) {
-        throw new CodedError("invalidArgument", `invalid image reference "${reference}"`);
-      }
-      const dead = deadRegistryError(boot, reference);
-      if (dead !== undefined && !boot.images.has(reference)) throw new CodedError("unknown", dead);
-      if (readInstallerImage(reference) !== undefined) await pullInstaller(boot, reference);
-      else if (boot.core.pullsImages) await pullImage(boot, reference);
-      // Every image that the lab assumes to exist has a version as its tag.
-      if (faultOfImage(boot, reference) === "missing" || /:[a-z]+-[a-z]+$/.test(reference)) {
-        throw new CodedError("notFound", `failed to resolve reference "${reference}": not found`);
-      }
-      boot.images.add(reference);
       return { messages: [{}] };
     },
   };

@@ -11,14 +11,17 @@ function rangeOf(whyNot: (version: string) => string | undefined): string {
 }
 
 Deno.test("each Talos version has the documented upgrade paths and Kubernetes versions", () => {
-  const rows = ["1.9.6", "1.10.0", "v1.12.11", "1.14.0-rc.1"].map((talos) => [
+  const rows = ["1.9.6", "1.10.0", "v1.12.11", "1.14.0-rc.1", "1.15.0"].map((talos) => [
     rangeOf((host) => whyNoTalosStep(host, talos)),
     rangeOf((kubernetes) => whyNoKubernetesOn(talos, kubernetes)),
   ]);
-  deepStrictEqual(rows, [["8-10", "27-32"], ["8-11", "28-33"], ["10-13", "30-35"], [
-    "12-15",
-    "32-37",
-  ]]);
+  deepStrictEqual(rows, [
+    ["8-10", "27-32"],
+    ["8-11", "28-33"],
+    ["10-13", "30-35"],
+    ["12-15", "32-37"],
+    ["13-16", "33-38"],
+  ]);
 });
 
 Deno.test("whyNoKubernetesStep() allows any patch of the same minor and of the next", () => {
