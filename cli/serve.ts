@@ -14,9 +14,10 @@ import { startHeapTrimming } from "./heap_trim.ts";
 import { isPacked } from "./packed.ts";
 import { keepPermissions } from "./permissions.ts";
 import { restartWith } from "./restart.ts";
+import { chooseConfig } from "./serve_default.ts";
 
 interface ServeOptions {
-  readonly config: string;
+  readonly config?: string;
   readonly checkConfig?: true;
   readonly printPermissions?: true;
   readonly afterRestore?: true;
@@ -30,7 +31,10 @@ interface ServeOptions {
 export function serveCommand(): Command {
   return new Command("serve")
     .description("run the server")
-    .requiredOption("--config <file>", "server configuration file")
+    .option(
+      "--config <file>",
+      'server configuration file; by default, the one that "batuta init" wrote',
+    )
     .option(
       "--check-config",
       "validate the configuration file, warn about problems on this host, and exit",
@@ -52,8 +56,10 @@ export function serveCommand(): Command {
 }
 
 async function serve(options: ServeOptions): Promise<number> {
-  const { config: path, uiDir } = options;
+  const { uiDir } = options;
   if (runsServer(options)) restartWith(SERVER_ENVIRONMENT);
+  const path = options.config ?? await chooseConfig(runsServer(options));
+  if (path === undefined) return 0;
   const { config, document } = await readConfigDocument(path);
   if (uiDir !== undefined && !config.ui.enabled) {
     throw new CodedError(

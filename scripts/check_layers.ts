@@ -126,11 +126,17 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["machines/", "root/"],
   ],
   "talos/": [["config/"], [LOOSE]],
-  "cli/": [[LOOSE], ["ctl/", "soul/", "config/", "init/"], ["soulctl/", "bundle/"], [
+  "cli/": [[LOOSE], ["ctl/", "soul/", "config/", "init/"], [
+    "soulctl/",
+    "bundle/",
+    "serve_default.ts",
+  ], [
     "lab/",
     "keeper/",
+    "serve.ts",
   ], [
     "program.ts",
+    "serve_main.ts",
   ]],
   "server/view/": [
     ["subscription.ts", "filtered_view.ts"],

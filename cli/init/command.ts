@@ -5,9 +5,12 @@
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { sh } from "../../lib/base/shell.ts";
+import { HOST } from "../platform.ts";
 import { usageError } from "../usage.ts";
+import { askOnTerminal, isOnTerminal } from "./ask.ts";
 import { PORTS } from "./config_text.ts";
 import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
+import { rememberServer } from "./known_servers.ts";
 import { type Layout, layoutOf } from "./layout.ts";
 import { DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 import { chooseSettings, type Flags, type Settings } from "./settings.ts";
@@ -46,11 +49,12 @@ export function initCommand(): CommandUnknownOpts {
 
 async function init(options: InitOptions): Promise<void> {
   const layout = layoutOf(options.dir);
-  const mayAsk = !options.yes && Deno.stdin.isTerminal() && Deno.stderr.isTerminal();
+  const mayAsk = !options.yes && isOnTerminal();
   try {
     requireNewServer(layout, options.force ?? false);
     const settings = chooseSettings(options, mayAsk ? askOnTerminal : undefined);
     const written = await writeServerFiles(settings, layout);
+    if (!layout.isSystem) remember(layout);
     const steps = describeNextSteps(settings, layout, await findKeyToKeep(layout));
     console.log([...written, "", ...steps].join("\n"));
   } catch (cause) {
@@ -64,12 +68,13 @@ async function init(options: InitOptions): Promise<void> {
   }
 }
 
-function askOnTerminal(question: string): string {
-  Deno.stderr.writeSync(new TextEncoder().encode(`${question} `));
-  const line = new Uint8Array(4096);
-  const length = Deno.stdin.readSync(line);
-  if (length === null) throw new CodedError("cancelled", "Canceled: nothing was written");
-  return new TextDecoder().decode(line.subarray(0, length)).trim();
+/** The server works without the list, so a read-only home does not fail the set-up. */
+function remember({ config }: Layout): void {
+  try {
+    rememberServer(HOST, config);
+  } catch (error) {
+    console.error(`warning: "batuta serve" will need --config: ${formatError(error)}`);
+  }
 }
 
 function describeNextSteps(

@@ -14,7 +14,8 @@ import { CodedError } from "../../lib/base/errors.ts";
 import type { Services } from "../../lab/services/services.ts";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { mergeDeeply } from "../../soulstack/destiny/value.ts";
-import { ownArguments, ownEnvironment } from "../soul/agent_process.ts";
+import { ownArguments } from "../own_arguments.ts";
+import { ownEnvironment } from "../soul/agent_process.ts";
 
 /** The Keepers' lease duration. It is short, so that the demo shows a failover quickly. */
 const LEASE = "4s";

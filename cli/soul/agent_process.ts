@@ -7,22 +7,12 @@
  * @module
  */
 
-import { fileURLToPath } from "node:url";
 import { childEnvironment } from "../../lib/base/child_environment.ts";
-import { PERMISSIONS } from "../runtime_flags.js";
+import { ownArguments } from "../own_arguments.ts";
 
 /** Environment variables needed to find programs, proxies, CAs and the runtime's libraries. */
 const INHERITED =
   /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|SOUL_PLUGIN_CACHE|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
-
-/**
- * Returns the runtime arguments that precede the subcommand. The compiled executable needs none.
- */
-export function ownArguments(): string[] {
-  if (Deno.build.standalone || !import.meta.url.endsWith("/agent_process.ts")) return [];
-  const root = fileURLToPath(new URL("../../", import.meta.url));
-  return ["run", "--quiet", `--config=${root}deno.json`, ...PERMISSIONS, `${root}main.ts`];
-}
 
 /** Returns the environment that a child process of this program needs. */
 export function ownEnvironment(): Record<string, string> {

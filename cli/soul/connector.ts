@@ -22,7 +22,8 @@ import { AgentExecutable, OWN_SYSTEM } from "../../soulstack/ssh/executable.ts";
 import { REMOTE_COMMAND } from "../../soulstack/ssh/remote_command.ts";
 import { Slots } from "../../soulstack/ssh/slots.ts";
 import { Agent, type Reconnect } from "./agent.ts";
-import { ownArguments, startAgent } from "./agent_process.ts";
+import { ownArguments } from "../own_arguments.ts";
+import { startAgent } from "./agent_process.ts";
 import { processOf } from "./child_process.ts";
 import type { HostOptions } from "./host_options.ts";
 
