@@ -5,24 +5,25 @@
  * changes.
  *
  * Usage: `check_changed.ts [--since REVISION] [--all]`. Types are checked in the changed modules and
- * the modules that import them directly. Tests beside the code run if they depend on a changed file at
- * any depth. The slow tests in `tests/` run only if they have changed themselves or import a changed
- * file directly; `--all` runs every affected test.
+ * the modules that import them directly. Of the tests that depend on a changed file, those of the
+ * tier `quick` run, the nearest first, as far as they fit into the time limit. `--all` runs them all.
  *
  * @module
  */
 
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { type Edge, readEdges } from "./module_graph.ts";
 import { renderResult, runSteps, script, type Step, type StepResult } from "./ok.ts";
+import { estimateSeconds } from "./test_jobs.ts";
+import { describeTestFile, type TestFile } from "./test_tiers.ts";
 import { isModule, listFiles, ROOT } from "./tree.ts";
 
 /** The modules and tests that a set of changed files affects. */
 export interface Selection {
   readonly toTypeCheck: readonly string[];
+  /** Ordered by the number of imports between a test and a changed file. */
   readonly tests: readonly string[];
-  /** Affected tests in `tests/` that run only with `--all`. */
-  readonly slowTests: readonly string[];
 }
 
 /** Follows imports backwards from the changed files; `changed` may include deleted files. */
@@ -39,14 +40,35 @@ export function selectAffected(
     // An import of types alone cannot change the behavior of a test.
     for (const { from, kind } of importsOf(file)) if (kind !== "type") affected.add(from);
   }
-  const tests = [...affected].filter((file) => file.endsWith("_test.ts") && existing.has(file))
-    .sort();
-  const isSlow = (file: string): boolean => file.startsWith("tests/") && !near.has(file);
   return {
     toTypeCheck: [...near].filter((file) => isModule(file) && existing.has(file)).sort(),
-    tests: tests.filter((file) => !isSlow(file)),
-    slowTests: tests.filter(isSlow),
+    tests: [...affected].filter((file) => file.endsWith("_test.ts") && existing.has(file)),
   };
+}
+
+/** The recorded time of the tests that, with the static checks, take about a minute on two cores. */
+const BUDGET_SECONDS = 20;
+
+/** Takes the quick tests of the changed files themselves, and then others in order while they fit. */
+export function fitIntoBudget(
+  tests: readonly TestFile[],
+  changed: readonly string[],
+  durations: Readonly<Record<string, number>>,
+): string[] {
+  const ownPaths = new Set(changed.map((file) => file.replace(/(?:_test)?\.tsx?$/, "_test.ts")));
+  const { own = [], others = [] } = Object.groupBy(
+    tests.filter(({ tier }) => tier === "quick"),
+    ({ path }) => ownPaths.has(path) ? "own" : "others",
+  );
+  const chosen: string[] = [];
+  let left = BUDGET_SECONDS;
+  for (const test of [...own, ...others]) {
+    const seconds = estimateSeconds(test, durations);
+    if (seconds > left && !ownPaths.has(test.path)) continue;
+    left -= seconds;
+    chosen.push(test.path);
+  }
+  return chosen;
 }
 
 function git(...args: readonly string[]): string[] {
@@ -57,12 +79,11 @@ function git(...args: readonly string[]): string[] {
 }
 
 function stepsFor(present: readonly string[], selection: Selection, all: boolean): Step[] {
-  const tests = all ? [...selection.tests, ...selection.slowTests] : selection.tests;
   const over = (name: string, args: readonly string[], files: readonly string[]): Step[] =>
     files.length === 0 ? [] : [{ name, args: [...args, ...files] }];
   return [
     ...over("check", ["check", "--quiet"], selection.toTypeCheck),
-    ...over("test", script("run_tests.ts"), tests),
+    ...over("test", script("run_tests.ts", ...all ? [] : ["--tier=quick"]), selection.tests),
     ...over("fmt", ["fmt", "--check", "--quiet", "--permit-no-files"], present),
     ...over("lint", ["lint", "--quiet", "--permit-no-files"], present.filter(isModule)),
     { name: "imports", args: script("check_imports.ts") },
@@ -93,11 +114,23 @@ async function main(): Promise<number> {
     await readEdges(files.filter(isModule), ROOT),
     existing,
   );
-  const steps = stepsFor(changed.filter((file) => existing.has(file)), selection, all);
+  const read = (path: string): string => Deno.readTextFileSync(join(ROOT, path));
+  const tests = all ? selection.tests : fitIntoBudget(
+    selection.tests.map((path) => describeTestFile(path, read(path))),
+    changed,
+    JSON.parse(read("tests/durations.json")),
+  );
+  const steps = stepsFor(
+    changed.filter((file) => existing.has(file)),
+    { ...selection, tests },
+    all,
+  );
   const report = (result: StepResult): void => console.log(renderResult(result, false));
   const results = await runSteps(steps, navigator.hardwareConcurrency, report);
-  if (!all && selection.slowTests.length > 0) {
-    console.log(`${selection.slowTests.length} affected files in tests/ run in CI, or with --all`);
+  if (tests.length < selection.tests.length) {
+    console.log(
+      `Ran ${tests.length} of ${selection.tests.length} affected test files; --all runs the others`,
+    );
   }
   const failed = results.filter(({ code }) => code !== 0).length;
   console.log(`${results.length - failed} passed, ${failed} failed`);

@@ -22,6 +22,22 @@ const FILES_PER_GROUP = 32;
 /** The assumed durations of files that have not been measured, in seconds. */
 const GUESS = { unit: 0.5, other: 40 };
 
+function isUnit({ path, locks }: TestFile): boolean {
+  return !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
+}
+
+function keyOf(file: TestFile): string {
+  return isUnit(file) ? packageOf(file.path) : file.path;
+}
+
+/** The recorded or assumed duration of a file. */
+export function estimateSeconds(
+  file: TestFile,
+  durations: Readonly<Record<string, number>>,
+): number {
+  return durations[keyOf(file)] ?? (isUnit(file) ? GUESS.unit : GUESS.other);
+}
+
 /**
  * Groups the unit tests of each package; all other files stay on their own. `durations` has the
  * seconds that one file took in an earlier run, by {@linkcode Job.key}.
@@ -30,12 +46,7 @@ export function planJobs(
   files: readonly TestFile[],
   durations: Readonly<Record<string, number>>,
 ): Job[] {
-  const isUnit = ({ path, locks }: TestFile): boolean =>
-    !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
-  const packages = Map.groupBy(
-    files,
-    (file) => isUnit(file) ? packageOf(file.path) : file.path,
-  );
+  const packages = Map.groupBy(files, keyOf);
   const jobs = [...packages].flatMap(([key, members]) => {
     const count = Math.ceil(members.length / FILES_PER_GROUP);
     const end = (index: number): number => Math.round(index * members.length / count);
@@ -43,9 +54,11 @@ export function planJobs(
       const group = members.slice(end(index), end(index + 1));
       const files = group.map(({ path }) => path);
       const name = files.length === 1 ? files.join() : `${files[0]} to ${files.at(-1)}`;
-      const guess = group.every(isUnit) ? GUESS.unit : GUESS.other;
       const job = { name, files, key, locks: group.flatMap(({ locks }) => locks) };
-      return { job, seconds: (durations[key] ?? guess) * files.length };
+      return {
+        job,
+        seconds: group.reduce((sum, file) => sum + estimateSeconds(file, durations), 0),
+      };
     });
   });
   // A job delays all jobs that have to wait for its locks.
