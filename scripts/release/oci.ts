@@ -85,7 +85,11 @@ export async function writeImage(image: Image): Promise<Uint8Array> {
     "manifest.v1+json",
     JSON.stringify({ schemaVersion: 2, mediaType, config, layers }),
   );
-  const annotations = { "org.opencontainers.image.ref.name": image.tag };
+  const annotations = {
+    "org.opencontainers.image.ref.name": image.tag,
+    // Without it, containerd invents a name at an import.
+    "io.containerd.image.name": `docker.io/library/${image.name}:${image.tag}`,
+  };
   const documents = {
     "oci-layout": { imageLayoutVersion: "1.0.0" },
     "index.json": { schemaVersion: 2, manifests: [{ ...manifest, platform, annotations }] },
