@@ -2,7 +2,8 @@
 
 /**
  * Fails if a command, option, configuration key, route, resource type, protobuf field or module
- * parameter of the last release is gone. `--update` records this checkout as the last release.
+ * parameter of the last release is gone. `--update` records this checkout as the last release,
+ * and `--exact` fails unless that has been done.
  *
  * @module
  */
@@ -32,7 +33,13 @@ export function findRemoved(released: string, current: readonly string[]): strin
 
 if (import.meta.main) {
   const current = await listInterface();
-  const removed = findRemoved(await Deno.readTextFile(join(ROOT, FILE)), current);
+  const released = await Deno.readTextFile(join(ROOT, FILE));
+  const removed = findRemoved(released, current);
+  if (removed.length === 0 && Deno.args.includes("--exact") && released !== formatFacts(current)) {
+    const message =
+      'lacks a part of this release: run "deno run -A scripts/check_released.ts --update"';
+    Deno.exit(reportFindings("released", [{ file: FILE, message }]));
+  }
   if (removed.length === 0 && Deno.args.includes("--update")) {
     await Deno.writeTextFile(join(ROOT, FILE), formatFacts(current));
   }

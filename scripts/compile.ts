@@ -12,7 +12,7 @@
  * @module
  */
 
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { archiveOf, WHOLE_PROGRAM } from "../lib/base/bundles.ts";
@@ -116,11 +116,15 @@ function runCompiler(
   }
   return withTempDir(async (cwd) => {
     await writeCompilerInput(cwd, bundled);
-    return await runDeno([
+    // A failed or interrupted run must leave no partial file in the folder of a release.
+    const draft = join(cwd, basename(out));
+    const outcome = await runDeno([
       ...["compile", "--no-check", "--no-config", "--no-lock", ...compilerFlags(permissions)],
       ...target === undefined ? [] : [`--target=${target}`],
-      ...["--include=bundles", `--output=${resolve(out)}`, "main.js"],
+      ...["--include=bundles", `--output=${draft}`, "main.js"],
     ], { cwd, signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
+    if (outcome.ok) await Deno.copyFile(draft, out);
+    return outcome;
   });
 }
 

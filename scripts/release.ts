@@ -7,7 +7,8 @@
  * `dist/release-VERSION`. It needs x86-64 Debian or Ubuntu, and the tools that `docs/internals/packaging.md` lists.
  *
  * Executables for Linux always come from the packer, like the one that CI tests. `--way` is for the
- * other systems: `compile` requires their executables, and `pack` leaves them out.
+ * other systems: `compile` requires their executables, and `pack` leaves them out. By default, only
+ * those are left out for which `deno compile` fails.
  *
  * @module
  */

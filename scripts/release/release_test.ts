@@ -4,7 +4,9 @@ import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { VERSION } from "../../lib/base/version.ts";
-import { ROOT } from "../tree.ts";
+import { chooseNotes } from "../rehearse_release.ts";
+import { listFiles, ROOT } from "../tree.ts";
+import { withAbsoluteLinks } from "./changelog.ts";
 import { listBundledPackages } from "./sbom.ts";
 import { withSourceUrl } from "./source_url.ts";
 
@@ -56,4 +58,24 @@ Deno.test("withSourceUrl() sets the URL for the build, and restores the file aft
   } finally {
     await Deno.remove(file);
   }
+});
+
+Deno.test("a tag publishes only the notes of its own version", () => {
+  const changelog = (next: string): string =>
+    `# Changelog\n\n## Unreleased\n${next}\n## ${VERSION} (2030-02-03)\n\n### New\n\n## 0.0.1\nOld`;
+  strictEqual(chooseNotes(changelog(""), `v${VERSION}`), "### New");
+  strictEqual(chooseNotes(changelog("Next"), undefined), "Next");
+  throws(() => chooseNotes(changelog("Next"), `v${VERSION}`), /has text under "## Unreleased"/);
+  throws(() => chooseNotes(changelog(""), "v0.0.1"), /is not that of version/);
+  strictEqual(
+    withAbsoluteLinks("[a](docs/a.md#b) [c](https://c.example)", "https://git.example/v1/"),
+    "[a](https://git.example/v1/docs/a.md#b) [c](https://c.example)",
+  );
+});
+
+Deno.test("the workflows pin every action by its commit", () => {
+  const uses = listFiles(join(ROOT, ".github/workflows"))
+    .flatMap((name) => read(`.github/workflows/${name}`).match(/(?<=uses: )[^.].*/g) ?? []);
+  ok(uses.length > 0);
+  deepStrictEqual(uses.filter((action) => !/@[\da-f]{40} # v[\d.]+$/.test(action)), []);
 });

@@ -4,11 +4,11 @@
 
 import { formatError } from "../../lib/base/errors.ts";
 
-/** Runs a program and returns its standard output. Throws with its error output if it fails. */
+/** Runs a program and returns its standard output. Throws with all its output if it fails. */
 export async function runTool(
   program: string,
   args: readonly string[],
-  options: Pick<Deno.CommandOptions, "cwd"> = {},
+  options: Pick<Deno.CommandOptions, "cwd" | "env"> = {},
 ): Promise<string> {
   let output: Deno.CommandOutput;
   try {
@@ -20,7 +20,8 @@ export async function runTool(
   }
   const decoder = new TextDecoder();
   if (output.success) return decoder.decode(output.stdout);
-  throw new Error(`"${program} ${args.join(" ")}" failed:\n${decoder.decode(output.stderr)}`);
+  const text = decoder.decode(output.stdout) + decoder.decode(output.stderr);
+  throw new Error(`"${program} ${args.join(" ")}" failed:\n${text}`);
 }
 
 /** Calls a function with a temporary folder, and then removes the folder. */
