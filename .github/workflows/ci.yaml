@@ -27,17 +27,17 @@ jobs:
       image: node:22-bookworm
       options: --init --privileged
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           # The upgrade tests check out earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - name: Cache the tools, the Go programs and the packages
-        uses: actions/cache@v4
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: |
             ~/.cache/batuta
@@ -49,13 +49,19 @@ jobs:
           restore-keys: ci-
       - run: git config --system --add safe.directory '*'
       - if: inputs.release
-        uses: actions/download-artifact@v4
+        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
           path: /opt/artifact
       - if: inputs.release
         run: |
-          file="/opt/artifact/release/batuta-${GITHUB_REF_NAME#v}-linux-amd64"
+          file=$(ls /opt/artifact/release/batuta-*-linux-amd64)
           chmod +x "$file"
           echo "BATUTA_TEST_PROGRAM=$file" >> "$GITHUB_ENV"
       - run: .ci/run ${{ inputs.full && '--full' || '' }}
+      - name: Keep the logs of a failure
+        if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: ci-logs-${{ github.run_attempt }}
+          path: /tmp/ci-logs.*/*.log

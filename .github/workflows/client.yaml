@@ -29,13 +29,13 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 22
-      - uses: denoland/setup-deno@v2
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: 2.9.6
       - name: Test the sources
@@ -52,13 +52,20 @@ jobs:
           batutactl context create test https://batuta.example.org
           if ((batuta ctl context list -o name) -ne "test") { exit 1 }
       - if: inputs.release
-        uses: actions/download-artifact@v4
+        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
           path: dist
       - name: Test the executable of the release
         if: inputs.release
         run: |
-          file="dist/release/batuta-${GITHUB_REF_NAME#v}-${{ matrix.executable }}"
+          file=$(ls dist/release/batuta-*-${{ matrix.executable }})
           chmod +x "$file"
           BATUTA_TEST_PROGRAM="$GITHUB_WORKSPACE/$file" deno test -A --no-check tests/cli/client_test.ts
+          echo "$file" > "dist/${{ matrix.executable }}"
+      - name: Mark the executable as tested
+        if: inputs.release
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: tested-${{ matrix.executable }}
+          path: dist/${{ matrix.executable }}

@@ -15,10 +15,10 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@v2
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: 2.9.6
       - id: list
@@ -35,10 +35,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@v2
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: 2.9.6
       - name: Simulate for an hour
@@ -52,3 +52,9 @@ jobs:
           # A seed gives the same run only on the same code.
           echo "Check out $GITHUB_SHA, then replay:" >> "$GITHUB_STEP_SUMMARY"
           sed -n 's/.*Replay it with: /- /p' simulation.log | head -n 100 >> "$GITHUB_STEP_SUMMARY"
+      - name: Keep the logs of a failure
+        if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: simulation-${{ matrix.name }}-${{ github.run_attempt }}
+          path: simulation.log
