@@ -1,51 +1,37 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-/** Checks out each release from git, and runs its agent against this Keeper. */
+/** Checks out each release since 0.2.0 from git, and runs its agent against this Keeper. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { writeCredentials } from "../../cli/soulctl/credentials.ts";
+import { listMissingPrograms } from "../../lab/services/services.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
+import { programOf, RELEASES, releaseTest } from "../state/release.ts";
 import { runProgram } from "../support/run_program.ts";
 import { ADMIN, readFolder, serviceFiles, soulDocument, untilOnline } from "./agents.ts";
-import { type Stack, stackTest } from "./harness.ts";
+import { startStack } from "./harness.ts";
 import { soulctlIn } from "./operator.ts";
 import { startProcess } from "./processes.ts";
 import { TIMINGS } from "./site.ts";
 
-const RELEASES = { "0.2.0": "23b901b7", "0.3.0": "2f9d4277" };
-
-for (const [version, commit] of Object.entries(RELEASES)) {
-  stackTest(
-    `an agent of ${version} works with this Keeper`,
-    (stack, t) => checkAgent(stack, t, version, commit),
-  );
+for (const [version, commit] of Object.entries(RELEASES).slice(1)) {
+  await releaseTest(commit, (source, t) => checkAgent(t, version, source), "the agent");
 }
 
-async function checkAgent(stack: Stack, t: Deno.TestContext, version: string, commit: string) {
+async function checkAgent(t: Deno.TestContext, version: string, source: string): Promise<void> {
+  const missing = listMissingPrograms().join(", ");
+  if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+  await using stack = await startStack();
   const [{ folder }, sid] = [stack, "old.test"];
-  if (
-    await runProgram("git", ["cat-file", "-e", commit], { cwd: ROOT }).then(
-      () => false,
-      () => true,
-    )
-  ) {
-    return void await t.step({ name: `needs the commit ${commit}`, ignore: true, fn() {} });
-  }
-  const archive = ["archive", "--prefix=release/", `--output=${folder}/release.tar`, commit];
-  await runProgram("git", archive, { cwd: ROOT });
-  await runProgram("tar", ["-xf", "release.tar"], { cwd: folder });
   const { fleet, url } = await stack.startKeeper("a", TIMINGS);
   const [credentials, config] = [`${folder}/credentials.yaml`, `${folder}/soul.yml`];
   writeCredentials(credentials, { keeper_url: url, archon_jwt: stack.token });
   Deno.writeTextFileSync(config, soulDocument(stack, sid, [fleet.ports]));
   const soulctl = (words: string, code = 0) => soulctlIn(credentials, words.split(" "), code);
-  const soul = (verb: string) => [
-    ...["run", "-A", `--config=${folder}/release/deno.json`, `${folder}/release/main.ts`],
-    ...["soul", verb, "--config", config],
-  ];
+  const soul = (verb: string) => [...programOf(source).slice(1), "soul", verb, "--config", config];
   const host = await registerHost(fleet, ADMIN, { sid, covens: ["old"], transport: "agent" });
   const env = { SOUL_BOOTSTRAP_TOKEN: host.bootstrap_token ?? "" };
   await runProgram(Deno.execPath(), soul("init"), { env });

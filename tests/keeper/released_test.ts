@@ -4,16 +4,13 @@ import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { findProgram, runProgram } from "../../lab/services/daemon.ts";
 import { listMissingPrograms } from "../../lab/services/services.ts";
-import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
-import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
-import { type Database, openDatabase } from "../../soulstack/keeper/store/database.ts";
 import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarnations.ts";
-import { MIGRATIONS, readSchemaVersion } from "../../soulstack/keeper/store/migrations.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
 import { soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
 import { type Stack, startStack } from "./harness.ts";
+import { assertSameReply, project, upgradeDatabase, useEmptyDatabase } from "./old_database.ts";
 import { type Ask, byRest, type Reply } from "./operator.ts";
 
 /** The recorded replies of the release, by the operation that returns them now. */
@@ -27,14 +24,9 @@ const REPLIES = {
   "souls-list": "soul.list",
 };
 
-/** Restores the dump and its secrets, and makes them those of the stack's Keepers. */
-async function restore(stack: Stack, recording: Recording): Promise<Database> {
-  const { postgres, vault } = stack.services;
-  const [dsn, file] = [
-    postgres.dsn.replace("/postgres?", "/released?"),
-    `${stack.folder}/dump.sql`,
-  ];
-  await stack.sql`create database released`;
+/** Restores the dump and its secrets, and starts a Keeper on them. */
+async function openRelease(stack: Stack, recording: Recording) {
+  const [dsn, file] = [await useEmptyDatabase(stack), `${stack.folder}/dump.sql`];
   // Older versions of psql do not know the command "\restrict".
   Deno.writeTextFileSync(file, recording.read("keeper.sql").replace(/^\\(?:un)?restrict .*/gm, ""));
   await runProgram(findProgram("psql") ?? "psql", [
@@ -45,52 +37,9 @@ async function restore(stack: Stack, recording: Recording): Promise<Database> {
     file,
     dsn,
   ]);
-  const secrets = {
-    ...JSON.parse(recording.read("vault.json")),
-    "secret/keeper/postgres": { dsn },
-  };
-  for (const path of Object.keys(secrets)) vault.secrets.set(path, secrets[path]);
-  const sql = await openDatabase(dsn, parseKeeperConfig(stack.document("a")).postgres);
-  stack.defer(() => sql.end());
-  return sql;
-}
-
-/** Returns a function that reads all rows, with the columns that the tables have now. */
-async function readerOf(sql: Database): Promise<() => Promise<string[]>> {
-  const tables = await sql`
-    select table_name::text as name, array_agg(column_name::text order by column_name) as columns
-    from information_schema.columns
-    where table_schema = 'public' and table_name <> 'schema_versions' group by table_name`;
-  return async () =>
-    (await Promise.all(
-      tables.map(async ({ name, columns }) =>
-        (await sql`select ${sql(columns as string[])} from ${sql(name)}`).map((row) =>
-          `${name} ${JSON.stringify(row)}`
-        )
-      ),
-    )).flat().sort();
-}
-
-/** Reduces a reply to the fields that the release returned. */
-function project(actual: Reply, expected: Reply): unknown {
-  if (Array.isArray(actual)) return actual.map((item, index) => project(item, expected?.[index]));
-  if (!actual || !expected || typeof expected !== "object") return actual;
-  return Object.fromEntries(
-    Object.keys(expected).map((key) => [key, project(actual[key], expected[key])]),
-  );
-}
-
-/** Starts a Keeper on a dump, and asserts that its migrations keep every stored value. */
-async function openRelease(stack: Stack, recording: Recording) {
-  const sql = await restore(stack, recording);
-  const readRows = await readerOf(sql);
-  const before = await readRows();
-  const { url, fleet } = await stack.startKeeper("a", { reaper: { enabled: false } });
-  assert.equal(await readSchemaVersion(sql), MIGRATIONS.length);
-  assert.ok(before.length > 50);
-  assert.deepEqual(await readRows(), before);
-  const tokens = await openTokens(fleet.config, fleet.vault);
-  return { sql, url, fleet, tokens, admin: byRest(url, (await tokens.issue("admin")).jwt) };
+  const secrets = JSON.parse(recording.read("vault.json"));
+  for (const path of Object.keys(secrets)) stack.services.vault.secrets.set(path, secrets[path]);
+  return await upgradeDatabase(stack, dsn, 50);
 }
 
 async function compareReply(
@@ -100,12 +49,7 @@ async function compareReply(
   name: string,
   input = {},
 ) {
-  const expected = parse(recording.read(`expected/${file}.yaml`));
-  // These fields came from Redis, which needs no backup.
-  for (const host of name === "soul.list" ? expected.items : []) {
-    for (const key of ["status", "online", "last_seen_at", "last_seen_by_kid"]) delete host[key];
-  }
-  assert.deepEqual(project(await admin(name, input), expected), expected, name);
+  await assertSameReply(admin, name, input, parse(recording.read(`expected/${file}.yaml`)));
 }
 
 recordingTest(
@@ -153,13 +97,14 @@ recordingTest(
   },
 );
 
-for (
-  const [version, commit, apply_id] of [["0.2.0", "23b901b7", "01MAXPWYY88N0RXQVRNNWK3T8P"], [
-    "0.3.0",
-    "2f9d4277",
-    "01MB3K3RX1QN4ZE331W21QGX02",
-  ]]
-) {
+/** Each later recording, with the run whose output it has. */
+const RECORDED = [
+  ["0.2.0", "23b901b7", "01MAXPWYY88N0RXQVRNNWK3T8P"],
+  ["0.3.0", "2f9d4277", "01MB3K3RX1QN4ZE331W21QGX02"],
+  ["0.4.0", "e11197b1", "01MB7F503TRZ95HBHSSN9TN0S8"],
+];
+
+for (const [version, commit, apply_id] of RECORDED) {
   recordingTest(
     `the Keeper's database of ${version} opens whole`,
     `data/released/${commit}/keeper`,

@@ -84,10 +84,12 @@ async function checkCredentials(recording: Recording, server: Secured, ctl: Ctl)
     (parse(text) as { expires: string }[])
       .filter(({ expires }) => Date.parse(expires) >= CREDENTIALS_END_MS)
       .map((token) => ({ ...token, used: "" }));
-  deepStrictEqual(
-    lasting(await ctl(admin, "token", "list", "-o", "yaml")),
-    lasting(recording.read("extra/token-list.yaml")),
-  );
+  if (recording.has("extra/token-list.yaml")) {
+    deepStrictEqual(
+      lasting(await ctl(admin, "token", "list", "-o", "yaml")),
+      lasting(recording.read("extra/token-list.yaml")),
+    );
+  }
   const visible: Record<string, string[]> = {};
   for (const line of recording.read("extra/tokens.txt").trim().split("\n")) {
     const [name = "", token = ""] = line.split(" ");
@@ -98,7 +100,7 @@ async function checkCredentials(recording: Recording, server: Secured, ctl: Ctl)
   deepStrictEqual(visible, { root: all, reader: all, shopop: ["shop"], scoped: ["shop"] });
 }
 
-for (const release of ["77459a4", "23b901b7", "2f9d4277"]) {
+for (const release of ["77459a4", "23b901b7", "2f9d4277", "e11197b1"]) {
   recordingTest(
     `the audit log and the credentials of ${release} are kept`,
     `data/released/${release}/sqlite`,

@@ -6,6 +6,25 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { ROOT } from "../../scripts/tree.ts";
 
+/** The commit of each release, from the oldest to the latest. */
+export const RELEASES = {
+  "0.1.0": "77459a4",
+  "0.2.0": "23b901b7",
+  "0.3.0": "2f9d4277",
+  "0.4.0": "e11197b1",
+} as const;
+
+/** The build of 0.1.0 that wrote state format 1. It has no Keeper. */
+export const FIRST_RELEASE = "6ce3ff6";
+
+/** The release from which most servers are upgraded. */
+export const LATEST_RELEASE: string = Object.values(RELEASES).at(-1) ?? FIRST_RELEASE;
+
+/** The command that runs `batuta` from the sources of a release. */
+export function programOf(source: string): readonly [string, ...string[]] {
+  return [Deno.execPath(), "run", "-A", `--config=${source}/deno.json`, `${source}/main.ts`];
+}
+
 /** Runs a program in a folder and returns its output; rejects if it fails. */
 export async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(program, args, { cwd, timeout: 300_000 })).stdout;
@@ -15,9 +34,10 @@ export async function run(cwd: string, program: string, ...args: string[]): Prom
 export async function releaseTest(
   commit: string,
   test: (source: string, t: Deno.TestContext) => Promise<void>,
+  subject = "a state",
 ): Promise<void> {
   const ignore = await run(ROOT, "git", "cat-file", "-e", commit).then(() => false, () => true);
-  const name = `a state of release ${commit}${ignore ? " (skipped: git does not have it)" : ""}`;
+  const name = `${subject} of release ${commit}${ignore ? " (skipped: git does not have it)" : ""}`;
   Deno.test(name, { ignore }, async (t) => {
     const source = await Deno.makeTempDir();
     try {

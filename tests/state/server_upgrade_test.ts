@@ -24,7 +24,7 @@ import { type ServerProcess, TALOS_VERSION, within } from "../support/server_pro
 import { type Site, startSite } from "../support/site.ts";
 import { countReady, createLabeledCluster } from "../support/staged_fleet.ts";
 import { PACE } from "../support/talos_site.ts";
-import { releaseTest, run } from "./release.ts";
+import { LATEST_RELEASE, releaseTest, run } from "./release.ts";
 
 const NEXT = "1.12.12";
 /** The indexes of each cluster's machines. The first is the control plane. */
@@ -207,7 +207,9 @@ await releaseTest("23b901b7", async (source, t) => {
   });
 });
 
-await releaseTest("2f9d4277", async (source, t) => {
+for (const commit of ["2f9d4277", LATEST_RELEASE]) await releaseTest(commit, checkBlockedDrains);
+
+async function checkBlockedDrains(source: string, t: Deno.TestContext): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const { site, ctl, install } = await startRelease(cleanup, source);
   const { server, state, machines, world } = site;
@@ -267,4 +269,4 @@ await releaseTest("2f9d4277", async (source, t) => {
     for (const at of [0, 1, 3, 5]) deepStrictEqual(after[at], before[at]);
     strictEqual(after[2]?.bootId, before[2]?.bootId);
   });
-});
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lets the lab of an earlier release write a state. @module */
+
+import { notStrictEqual } from "node:assert/strict";
+import { pathToFileURL } from "node:url";
+import { endChild } from "../support/child_process.ts";
+import { freeTcpPort } from "../support/ports.ts";
+import { within } from "../support/server_process.ts";
+import { type StoredState, USER_TYPES } from "../support/stored_state.ts";
+import { FIRST_RELEASE, programOf, RELEASES, run } from "./release.ts";
+
+/** These have neither server backups nor a RiskPolicy. */
+const EARLY_RELEASES = [FIRST_RELEASE, RELEASES["0.1.0"], RELEASES["0.2.0"]];
+
+/** No lab has an option for Deno KV, so this edits the configuration that it gives its server. */
+function switchToKv(file: string): void {
+  const text = Deno.readTextFileSync(file);
+  const edited = text.replace(
+    /kind: "sqlite",\s+sqlite: .*/,
+    (it) => it.replaceAll("sqlite", "kv"),
+  );
+  notStrictEqual(edited, text, `${file} selects SQLite`);
+  Deno.writeTextFileSync(file, edited);
+}
+
+/** Runs the release's lab until its cluster is ready, and records the output of its CLI. */
+export async function recordState(
+  commit: string,
+  source: string,
+  kind: StoredState["kind"],
+): Promise<StoredState> {
+  const [isFirst, isEarly] = [commit === FIRST_RELEASE, EARLY_RELEASES.includes(commit)];
+  if (kind === "kv") switchToKv(`${source}/cli/${isFirst ? "lab_config.ts" : "lab/config.ts"}`);
+  const [folder, api] = [`${source}/kept`, `127.0.0.1:${freeTcpPort()}`];
+  const [deno, ...main] = programOf(source);
+  const ctl = (...args: string[]) =>
+    run(source, deno, ...main, "ctl", ...args, "--endpoint", `http://${api}`);
+  const list = (type: string) => ctl("list", type, "-oyaml");
+  const offline = isFirst ? [] : ["--no-download"];
+  const lab = new Deno.Command(deno, {
+    args: [...main, "lab", "--state", folder, "--api-bind", api, ...offline],
+    cwd: source,
+    stdout: "null",
+  }).spawn();
+  try {
+    const isReady = async () =>
+      (await list("clusterstatuses").catch(() => "")).includes(" ready: true");
+    await within(300_000, "the release's cluster is ready", isReady);
+    if (!isEarly) await ctl("backup", "create");
+    await Deno.mkdir(`${folder}/expected`);
+    for (const type of [...USER_TYPES, "clustermachines", ...isEarly ? [] : ["riskpolicies"]]) {
+      await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
+    }
+  } finally {
+    await endChild(lab, "SIGTERM");
+  }
+  const key = Uint8Array.fromBase64((await Deno.readTextFile(`${folder}/state.key`)).trim());
+  return { kind, folder: pathToFileURL(`${folder}/`), key };
+}
