@@ -4,6 +4,7 @@
 
 import { notStrictEqual } from "node:assert/strict";
 import { pathToFileURL } from "node:url";
+import { FORMAT } from "../../lib/cosi/store/format.ts";
 import { endChild } from "../support/child_process.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { within } from "../support/server_process.ts";
@@ -56,5 +57,7 @@ export async function recordState(
     await endChild(lab, "SIGTERM");
   }
   const key = Uint8Array.fromBase64((await Deno.readTextFile(`${folder}/state.key`)).trim());
-  return { kind, folder: pathToFileURL(`${folder}/`), key };
+  const format = await Deno.readTextFile(`${source}/lib/cosi/store/format.ts`).catch(() => "");
+  const hasCurrentFormat = format.includes(`const FORMAT = ${FORMAT};`);
+  return { kind, folder: pathToFileURL(`${folder}/`), key, hasCurrentFormat };
 }

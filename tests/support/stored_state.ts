@@ -60,6 +60,8 @@ export interface StoredState {
   readonly key: Uint8Array;
   readonly kind: "sqlite" | "kv";
   readonly folder: URL;
+  /** Until the format changes again, the latest release's state needs no upgrade. */
+  readonly hasCurrentFormat?: boolean;
 }
 
 /** Copies the files of a state, which may be read-only; returns the path of the state. */
@@ -230,7 +232,10 @@ export async function checkServerStarts(
   }
   await checkNoUpgrade(server.state);
   await check?.(server);
-  ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
+  const isBackedUp = server.logLines.some((line) =>
+    line.includes("state backed up before its upgrade")
+  );
+  strictEqual(isBackedUp, !stored.hasCurrentFormat);
   const { stdout } = await batutaCommand({
     args: ["state", "changes", "--config", server.configPath],
     env: { BATUTA_STATE_KEY: server.stateKey },
