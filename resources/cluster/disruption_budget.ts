@@ -47,7 +47,7 @@ export function isLimited({ maxUnavailable, failureDomain }: DisruptionBudget): 
 
 /**
  * How many machines of the cluster may be down once one of this set is. A requested reboot or drain
- * needs no rollout slot, so it always has a limit.
+ * has no canary, so it always has a limit.
  */
 export function limitOfSet(
   { maxUnavailable, isDefault }: DisruptionBudget,

@@ -18,6 +18,7 @@ import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
 import { notifications } from "./notifications.ts";
+import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
 
 /** The steps, in the order in which they run. */
@@ -28,6 +29,7 @@ const MIGRATIONS: readonly Migration[] = [
   notifications,
   stagedUpgrades,
   configOrigins,
+  rebootSlots,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

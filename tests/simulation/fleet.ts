@@ -195,7 +195,7 @@ export class Fleet {
   }
 
   /** No more machines of a set than its limit are down at once, or ever run the same fatal flag. */
-  #inspect({ name, machines, limit, hasCanary, hasWaves }: FleetSet, machine: FleetMachine): void {
+  #inspect({ machines, limit, hasCanary, hasWaves }: FleetSet, machine: FleetMachine): void {
     const check = (affected: readonly FleetMachine[], what: string, most = limit): void => {
       if (affected.length > most) {
         this.violate(`${affected.map(({ id }) => id).join(", ")} ${what}`);
@@ -216,11 +216,7 @@ export class Fleet {
     if (this.#down.delete(machine)) return;
     this.#down.add(machine);
     if (hasCanary) return;
-    // A requested reboot holds no slot, so it may meet the restart of another worker's kubelet.
-    const requested = name === "workers" ? this.list(DisruptionRequest) : [];
-    const down = machines.filter(({ id, isDown, isUnplugged }) =>
-      isDown && !isUnplugged && requested.every(({ metadata }) => metadata.id !== id)
-    );
+    const down = machines.filter(({ isDown, isUnplugged }) => isDown && !isUnplugged);
     check(down, "are down at once");
   }
 

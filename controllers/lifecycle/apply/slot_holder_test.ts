@@ -153,6 +153,12 @@ Deno.test("a requested reboot of a control plane waits while another etcd member
   await harness.eventually(
     MachineDisruption,
     "b",
+    ({ spec }) => strictEqual(spec.reasonCode, "WaitingForRolloutSlot"),
+  );
+  await harness.update(MachineSetSlots, "s", { reboots: ["b"] });
+  await harness.eventually(
+    MachineDisruption,
+    "b",
     ({ spec }) => strictEqual(spec.reasonCode, "EtcdQuorumAtRisk"),
   );
   strictEqual(world.reboots, 0);

@@ -64,6 +64,8 @@ import { machineLockOf } from "../rollout/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { lacksRolloutSlot } from "./tickets.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
@@ -199,6 +201,7 @@ async function listCandidates(
     const set = await reader.find(MachineSet, labels[LABEL_MACHINE_SET] ?? "");
     const limit = purpose === Purpose.REMOVAL && set?.metadata.phase === "running" &&
       parallelismOf(set.spec.deleteStrategy, set.spec.deleteStrategyConfig);
+    const turn = lacksRolloutSlot(spec) ? RolloutReason.WaitingForRolloutSlot() : undefined;
     candidates.push({
       machine: id,
       disruption: spec.id,
@@ -209,7 +212,9 @@ async function listCandidates(
       sinceMs: instantMs(spec.since),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       limit: limitOfSet(budget, set, purpose),
-      holds: step === Step.QUEUED ? await readHolds({ metadata }, purpose, reader, nowMs) : {},
+      holds: step === Step.QUEUED
+        ? { ...await readHolds({ metadata }, purpose, reader, nowMs), turn }
+        : {},
       leaving: limit ? { set: set.metadata.id, limit } : undefined,
       drainBlocker: findDrainBlocker(spec),
       skipsJobs: purpose === Purpose.UPGRADE && isReverting(cluster.spec.talosVersion, upgrade),

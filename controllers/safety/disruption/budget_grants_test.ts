@@ -73,6 +73,15 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     {},
     "a b",
   ],
+  "keeps no budget for a requested reboot without a rollout slot, and lists it last": [
+    [
+      candidate("a", { ...REBOOT, holds: { turn: RolloutReason.WaitingForRolloutSlot() } }),
+      candidate("b"),
+      candidate("c"),
+    ],
+    A,
+    `b c:${WAITS} a:WaitingForRolloutSlot`,
+  ],
   "holds no operation that has started": [[candidate("a", { hasStarted: true, ...CLOSED })], {
     down: ["c"],
     ...FAILING,
@@ -122,7 +131,7 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     {},
     "a b",
   ],
-  "waits for a control plane's requested reboot, which has no slot": [
+  "waits for a control plane's requested reboot also without a budget": [
     [candidate("a", { ...FREE_PLANE, ...REBOOT }), candidate("b", FREE_PLANE)],
     {},
     `a b:${WAITS}`,

@@ -26,10 +26,10 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { AWAY_MS, SKIPPED_MS, SUSPECT_MS, YIELD_MS } from "./timers.ts";
-import { applies, asGuarded, findRefusal } from "./guards.ts";
-import type { Holds } from "./holds.ts";
+import { applies, asGuarded, findRefusal, type Refusals } from "./guards.ts";
 
 /** A machine that has a MachineDisruption. */
 export interface Candidate {
@@ -44,7 +44,8 @@ export interface Candidate {
   readonly isControlPlane: boolean;
   /** How many machines may be down, this one included. */
   readonly limit: number;
-  readonly holds?: Partial<Holds>;
+  /** `turn` is set for a requested reboot that has no rollout slot. */
+  readonly holds?: Partial<Refusals>;
   /** For a removal: its machine set, and how many of its machines may leave at once. */
   readonly leaving?: { readonly set: string; readonly limit: number } | undefined;
   /** What its drain cannot get past. */
@@ -94,7 +95,7 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const candidates = new Map(facts.candidates.map((candidate) => [candidate.machine, candidate]));
   const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (grant) => {
     const candidate = candidates.get(grant.machine);
-    const isHeld = candidate?.disruption === grant.disruption &&
+    const isHeld = candidate?.disruption === grant.disruption && !candidate.holds?.turn &&
       (candidate.step !== Step.UNCORDON || nowMs - candidate.sinceMs < SKIPPED_MS);
     return isHeld ? "kept" : "ended";
   });
@@ -171,6 +172,7 @@ const OF_TURN: readonly string[] = [
   DisruptionReason.WaitingForDisruptionBudget.code,
   DisruptionReason.WaitingForHealthChecks.code,
   DisruptionReason.HealthCheckFailed.code,
+  RolloutReason.WaitingForRolloutSlot.code,
 ];
 
 /**
@@ -183,7 +185,7 @@ export function isFarBack(place: number, reasonCode: string): boolean {
 
 function byTurn(a: Candidate, b: Candidate): number {
   return Number(b.hasStarted) - Number(a.hasStarted) || Number(b.isBroken) - Number(a.isBroken) ||
-    a.sinceMs - b.sinceMs;
+    Number(!b.holds?.turn) - Number(!a.holds?.turn) || a.sinceMs - b.sinceMs;
 }
 
 function grantFor({ machine, disruption, purpose, isBroken }: Candidate, nowMs: number) {

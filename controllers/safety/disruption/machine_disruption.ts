@@ -269,7 +269,7 @@ async function makeCall(
   }
 }
 
-/** Sends the reboot. It has no rollout slot, so a control plane is checked under the etcd mutex. */
+/** Sends the reboot. A control plane counts as unavailable even if its request is withdrawn now. */
 async function requestReboot(
   ports: ProcedurePorts & { readonly reboots: Reboots },
   machine: Member,

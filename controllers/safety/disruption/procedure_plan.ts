@@ -20,6 +20,7 @@ import {
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
   MachineDisruptionSpecSchema,
+  RebootSlot,
   RequestedRebootSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -30,6 +31,8 @@ import type { MachineDisruption } from "../../../resources/maintenance/disruptio
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { decideRebootSlot } from "./reboot_slot.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
 import { findRequest, listPendingOperations, type PendingOperation } from "./pending_operations.ts";
 import { LOST_MS, NO_API_MS } from "./timers.ts";
@@ -44,7 +47,7 @@ import type {
   ProcedureFacts,
   Situation,
 } from "./procedure_facts.ts";
-import { isNodeTicket } from "./tickets.ts";
+import { isNodeTicket, lacksRolloutSlot } from "./tickets.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -86,14 +89,13 @@ export function planDisruption(
     return planRelease(machine, stored, facts);
   }
   const begun = isOver ? enqueue(first.ticket, facts.nowMs) : {};
-  const record = { ...stored, ...begun, ...observe(stored, operations, facts) };
+  const observed = { ...stored, ...begun, ...observe(stored, operations, facts) };
+  const found = { ...facts, id: machine.metadata.id, operations };
+  const record = { ...observed, rebootSlot: decideRebootSlot({ ...found, record: observed }) };
   const isPending = operations.some(({ isSent }) => !isSent);
-  // A locked machine goes back into service, so that its reboot does not keep the budget.
-  if (
-    facts.holds.lock && first.purpose === Purpose.REBOOT && isPending && record.step !== Step.QUEUED
-  ) {
-    return planRelease(machine, stored, facts);
-  }
+  // A machine whose reboot has lost its slot goes back into service, and to the end of the queue.
+  const hasBegun = record.step !== Step.QUEUED || stored.rebootSlot === RebootSlot.HELD;
+  if (isPending && hasBegun && lacksRolloutSlot(record)) return planRelease(machine, stored, facts);
   const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
     !stored.tickets.includes(first.ticket);
@@ -109,7 +111,7 @@ export function planDisruption(
       retryAfterMs: 0,
     });
   }
-  const situation = { ...facts, id: machine.metadata.id, record, operations };
+  const situation = { ...found, record };
   const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
   return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
     ? plan
@@ -121,7 +123,7 @@ function isOnlyQueued({ id, record, budget, evidence }: Situation, reasonCode = 
   const place = budget?.waits.findIndex(({ machine }) => machine === id) ?? -1;
   return record.step === Step.QUEUED && !record.cordoned && isFarBack(place, reasonCode) &&
     evidence?.live !== undefined && evidence.controlPlane === undefined &&
-    record.unreadySince === undefined;
+    record.unreadySince === undefined && record.rebootSlot !== RebootSlot.HELD;
 }
 
 /** The fields that ask for a new grant. */
@@ -162,7 +164,9 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     );
     const waiting = DisruptionReason.WaitingForDisruptionBudget();
     const wait = findWait(situation);
-    if (wait === undefined && admits(grant, record.purpose)) return begin(situation);
+    if (!wait && admits(grant, record.purpose) && !lacksRolloutSlot(record)) {
+      return begin(situation);
+    }
     // The last uncordon has failed. Without a grant, the budget does not count the node.
     const isLeftOver = record.cordoned && grant === undefined && situation.hasNode;
     return { waiting, ...wait, ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS } };
@@ -305,6 +309,9 @@ function reboot(situation: Situation): Move {
     if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
       return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
     }
+    if (record.rebootSlot !== RebootSlot.HELD) {
+      return { waiting: RolloutReason.WaitingForRolloutSlot() };
+    }
     if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
     const waiting = RebootInProgress("requesting a reboot");
     if (progress === undefined) {
@@ -346,9 +353,10 @@ function reboot(situation: Situation): Move {
 
 function planRelease(
   machine: Member,
-  record: MachineDisruptionSpec,
+  stored: MachineDisruptionSpec,
   { current, config, request, setNode, hasNode, nowMs }: ProcedureFacts,
 ): Plan<typeof MachineDisruption, ProcedureAction> {
+  const record = { ...stored, rebootSlot: RebootSlot.UNSPECIFIED };
   const isLeaving = isBeingRemoved(machine.metadata, setNode?.metadata);
   if (isLeaving && current !== undefined && config !== undefined && !config.spec.removal) {
     // The removal is about to take the grant over.

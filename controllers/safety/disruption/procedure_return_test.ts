@@ -88,7 +88,7 @@ const CASES: Readonly<Record<string, readonly [Fields, Facts, RegExp]>> = {
   ],
   "keeps the reboot of a locked machine queued": [
     {},
-    { ...REBOOT, ...LOCKED },
+    { ...REBOOT, ...LOCKED, slots: undefined },
     /^QUEUED - MachineLocked/,
   ],
   "uncordons the node": [UNCORDONING, IDLE, /^UNCORDON uncordon DrainingNode/],

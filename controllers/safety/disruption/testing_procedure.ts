@@ -9,9 +9,11 @@ import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
+  RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
@@ -44,9 +46,10 @@ export const NO_API = { step: Step.INSPECT, blocker: "No answer" };
 export const REMOVAL = {
   config: fakeResource(ClusterMachineConfigStatus, "m", { removal: { step: RemovalStep.DRAIN } }),
 };
-/** A user has requested a reboot. */
+/** A user has requested a reboot, which has its rollout slot. */
 export const REBOOT = {
   config: undefined,
+  slots: fakeResource(MachineSetSlots, "s", { reboots: ["m"] }),
   request: fakeResource(DisruptionRequest, "m", {
     purpose: Purpose.REBOOT,
     ticket: "t",
@@ -74,6 +77,7 @@ export function planFor(fields: Fields, facts: Partial<ProcedureFacts>) {
       id: "d",
       since: ZERO,
       tickets: [facts.config?.spec.removal ? "removal" : "t"],
+      ...facts.slots?.spec.reboots.length && { rebootSlot: RebootSlot.HELD },
       ...fields,
     }),
     cluster: fakeResource(Cluster, "c", {}),

@@ -16,6 +16,7 @@ import {
   DisruptionPurpose as Purpose,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
+  RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -73,6 +74,18 @@ export function isReleased(disruption: Disruption, ticket: string): boolean {
   return disruption?.step !== Step.UNCORDON && !disruption?.tickets.includes(ticket);
 }
 
+/** Whether a requested reboot has no rollout slot. The other operations begin only with theirs. */
+export function lacksRolloutSlot({ purpose, rebootSlot }: MachineDisruptionSpec): boolean {
+  return purpose === Purpose.REBOOT && rebootSlot !== RebootSlot.HELD;
+}
+
+/** The purpose of a disruption, by that of the rollout slot which its operation holds. */
+const PURPOSES: Readonly<Record<string, Purpose>> = {
+  "": Purpose.CONFIG,
+  "upgrade": Purpose.UPGRADE,
+  "repair": Purpose.REPAIR,
+};
+
 /**
  * The machines of a set that may go down at any moment: those with a rollout slot, unless the slot's
  * change waits for the budget. The operation that holds the budget would wait for them forever.
@@ -88,13 +101,8 @@ export async function listActiveSlots(
   const active: MachineSlot[] = [];
   for (const slot of slots?.spec.slots ?? []) {
     const isWaiting = waits.some(({ machine }) => machine === slot.machine) &&
-      !isOnlyRequested((await reader.find(MachineDisruption, slot.machine))?.spec);
+      (await reader.find(MachineDisruption, slot.machine))?.spec.purpose === PURPOSES[slot.purpose];
     if (!isWaiting) active.push(slot);
   }
   return active;
-}
-
-/** A user's request takes no slot, so the change that holds the slot does not wait with it. */
-function isOnlyRequested(disruption: Disruption): boolean {
-  return disruption?.purpose === Purpose.REBOOT || disruption?.purpose === Purpose.DRAIN;
 }

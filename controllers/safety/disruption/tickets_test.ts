@@ -41,6 +41,7 @@ Deno.test("listActiveSlots() omits the machines that wait for the budget", async
   const { put, reader } = createWorld();
   put(MachineSetSlots, "s", { slots: [{ machine: "a" }, { machine: "b" }] });
   put(ClusterDisruptions, "c", { waits: [{ machine: "a" }] });
+  for (const id of "ab") put(MachineDisruption, id, { purpose: Purpose.CONFIG });
   const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);
   deepStrictEqual(slots.map(({ machine }) => machine), ["b"]);
 });
@@ -49,7 +50,9 @@ Deno.test("listActiveSlots() keeps a slot if only a user's request waits for the
   const { put, reader } = createWorld();
   const purposes = { a: Purpose.REBOOT, b: Purpose.DRAIN, c: Purpose.CONFIG, d: Purpose.UPGRADE };
   const machines = Object.keys(purposes).map((machine) => ({ machine }));
-  put(MachineSetSlots, "s", { slots: machines });
+  put(MachineSetSlots, "s", {
+    slots: [...machines.slice(0, 3), { machine: "d", purpose: "upgrade" }],
+  });
   put(ClusterDisruptions, "c", { waits: machines });
   for (const [id, purpose] of Object.entries(purposes)) put(MachineDisruption, id, { purpose });
   const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);

@@ -4,10 +4,9 @@
  * The controller that grants rollout slots. It alone decides which machines of a set may change
  * now.
  *
- * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus or
- * its MachineUpgrade. Any new operation that disrupts machines must be added to {@linkcode
- * memberOf}, and must check that it holds a slot before each call. Only the controller that changes
- * the machine releases the slot, by its number, so a crash cannot exceed the parallelism.
+ * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus, its
+ * MachineUpgrade or, for a requested reboot, its MachineDisruption. Any new operation that disrupts
+ * machines must be added here, and must check that it holds a slot before each call.
  *
  * @module
  */
@@ -26,9 +25,14 @@ import {
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose,
+  MachineDisruptionSpec_Step as Step,
+  RebootSlot,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { disruptionBudgetOf, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -46,14 +50,17 @@ import {
   needsSlot,
   REPAIR_PURPOSE,
 } from "../../../resources/maintenance/cluster_repair_status.ts";
-import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
 import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
-import { lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
+import { findById, lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
 import { type EtcdCheck, planSlots } from "./slot_plan.ts";
 import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
@@ -73,7 +80,8 @@ const INPUTS = {
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
-  disruptions: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
+  disruptions: many(MachineDisruption, LABEL_MACHINE_SET),
+  budget: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
   policy: first(every(RiskPolicy)),
   stored: one(MachineSetSlots),
   health: HEALTH_SOURCES,
@@ -141,11 +149,7 @@ async function gatherSlotFacts(
   const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
   const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
   const etcd = await findEtcdPeers(set, inputs, reader);
-  const waiting = new Set(inputs.disruptions?.spec.waits.map(({ machine }) => machine));
-  const rebooting = new Set(
-    inputs.disruptions?.spec.grants.filter(({ purpose }) => purpose === DisruptionPurpose.REBOOT)
-      .map(({ machine }) => machine),
-  );
+  const waiting = new Set(inputs.budget?.spec.waits.map(({ machine }) => machine));
   const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
   const rebootFree = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
   const nodes = new Map(inputs.nodes.map(({ metadata }) => [metadata.id, metadata]));
@@ -165,7 +169,6 @@ async function gatherSlotFacts(
       isBroken: broken.has(member.id),
       isNew: !wereReady.has(member.id),
       isWaiting: waiting.has(member.id),
-      isRebooting: rebooting.has(member.id),
       goesFirst: rebootFree.has(member.id),
     }));
   return {
@@ -179,10 +182,28 @@ async function gatherSlotFacts(
     limit: limitOf(set, etcd !== undefined),
     maxUnavailable: settingsOf(inputs.cluster?.metadata).maxUnavailable,
     upgradeLimit: upgradeLimitOf(set),
+    ...rebootsOf(set, inputs),
     etcd,
     changedMs: stored && instantMs(stored.metadata.updated ?? stored.metadata.created),
     hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
+  };
+}
+
+/** As many workers reboot at once as the disruption budget allows. */
+function rebootsOf(
+  set: Resource<typeof MachineSet>,
+  { disruptions, cluster, policy }: FactsOf<typeof INPUTS>,
+): Pick<SlotFacts, "reboots" | "rebootLimit"> {
+  const budget = disruptionBudgetOf(settingsOf(cluster?.metadata), policy, false);
+  return {
+    reboots: disruptions
+      .filter(({ spec }) => [RebootSlot.REQUESTED, RebootSlot.HELD].includes(spec.rebootSlot))
+      .sort((a, b) => instantMs(a.spec.since) - instantMs(b.spec.since))
+      .map(({ metadata: { id }, spec: { isBroken } }) => ({ id, isBroken })),
+    rebootLimit: isControlPlane(set.metadata)
+      ? 1
+      : limitOfSet(budget, set, DisruptionPurpose.REBOOT),
   };
 }
 
@@ -268,9 +289,19 @@ function withChanges(members: readonly SlotMember[], inputs: FactsOf<typeof INPU
   );
 }
 
-/** A repair holds its slot for as long as its case needs one. */
-function withRepair(member: SlotMember, { repairs, stored }: FactsOf<typeof INPUTS>): SlotMember {
-  const open = repairs?.spec.cases.find((each) => each.machine === member.id && needsSlot(each));
+/**
+ * A repair holds its slot for as long as its case needs one. While its machine still serves and is
+ * not drained, a change goes first: the repair's guards may wait for that fix.
+ */
+function withRepair(member: SlotMember, inputs: FactsOf<typeof INPUTS>): SlotMember {
+  const { repairs, stored, summaries, disruptions } = inputs;
+  const yields = () =>
+    findById(summaries, member.id)?.spec.degradedSince &&
+    findById(disruptions, member.id)?.spec.step !== Step.READY &&
+    [...inputs.statuses, ...inputs.upgrades].some(({ spec }) => spec.slotRequest);
+  const open = repairs?.spec.cases.find((each) =>
+    each.machine === member.id && needsSlot(each) && !yields()
+  );
   const slot = stored?.spec.slots.find(({ machine }) => machine === member.id);
   if (slot?.purpose === REPAIR_PURPOSE) {
     return { ...member, returned: open === undefined ? slot.number : undefined };

@@ -222,7 +222,8 @@ export function lockedIn({ nodes }: Members): Set<string> {
   return new Set(locked.map(({ metadata }) => metadata.id));
 }
 
-function findById<R extends Pick<Resource<typeof MachineUpgrade>, "metadata">>(
+/** The resource of one machine. */
+export function findById<R extends Pick<Resource<typeof MachineUpgrade>, "metadata">>(
   resources: readonly R[],
   id: string,
 ): R | undefined {

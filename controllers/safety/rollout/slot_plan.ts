@@ -15,9 +15,12 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { messageOf, type Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import {
+  type MachineSetSlotsSpec,
+  type MachineSlot,
+  MachineSlotSchema,
+} from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -26,13 +29,13 @@ import { describeFindings } from "../health/checks.ts";
 import { admitByCanary } from "./canary.ts";
 import {
   apiDependents,
+  assignReboots,
   busyMachines,
   candidatesOf,
   findStop,
   queueOf,
   RECENT,
   type Regression,
-  returningMachines,
   type SlotFacts,
   type SlotMember,
 } from "./slot_queue.ts";
@@ -62,7 +65,15 @@ const IDLE_MS = 30_000;
 export function planSlots(facts: SlotFacts): SlotPlan {
   const { current: { reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
   const ended = listEnded(facts);
-  const plan = ended.length === 0 ? grant(facts) : releaseSlots(ended, facts);
+  const reboots = assignReboots(facts);
+  // A change gets a slot only after the slots of the reboots are stored.
+  if (reboots.join() !== (facts.current.reboots ?? []).join()) {
+    return { ...write(facts, { reboots }), retryAfterMs: 0 };
+  }
+  const plan = {
+    ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
+    ...ended.length === 0 ? grant(facts) : releaseSlots(ended, facts),
+  };
   const isOverdue = etcd !== undefined && hold === undefined && reason !== "" &&
     messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
   return isOverdue ? { ...plan, waiting: RolloutReason.ControlPlaneRolloutStalled(reason) } : plan;
@@ -142,11 +153,6 @@ function grant(facts: SlotFacts): SlotPlan {
   if (dependents.length > 0) {
     return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
   }
-  const returning = returningMachines(facts).find((id) => id !== first.id);
-  if (returning !== undefined && !isKnownUnhealthy(first, facts)) {
-    const detail = `${returning} is not healthy yet after its requested reboot`;
-    return waitFor(DisruptionReason.RebootInProgress(detail), facts);
-  }
   const isReady = first.slotRequest === SlotRequest.HEALTHY &&
     !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>
       check === "etcd" && !isInconclusive
@@ -160,12 +166,6 @@ function grant(facts: SlotFacts): SlotPlan {
     ),
     retryAfterMs: ASK_AGAIN_MS,
   };
-}
-
-/** The change of such a machine may be its fix. A failed call proves nothing. */
-function isKnownUnhealthy({ id, purpose }: SlotMember, { baselines }: SlotFacts): boolean {
-  return purpose === "repair" ||
-    (baselines?.get(id) ?? []).some(({ isInconclusive }) => !isInconclusive);
 }
 
 function waitForBaseline(id: string, facts: SlotFacts): SlotPlan {
@@ -260,17 +260,11 @@ function slotFor(
 }
 
 function write(
-  { current: { slots, changed = [], reason, reasonCode = "", lastNumber } }: SlotFacts,
-  changes: Partial<
-    {
-      slots: MachineSlot[];
-      changed: MachineSlot[];
-      reason: string;
-      reasonCode: string;
-      lastNumber: bigint;
-    }
-  >,
+  { current: { slots, changed = [], reboots = [], reason, reasonCode = "", lastNumber } }:
+    SlotFacts,
+  changes: Partial<Omit<MachineSetSlotsSpec, "$typeName" | "$unknown">>,
 ): SlotPlan {
-  const spec = { slots: [...slots], changed: [...changed], reason, lastNumber, ...changes };
+  const lists = { slots: [...slots], changed: [...changed], reboots: [...reboots] };
+  const spec = { ...lists, reason, lastNumber, ...changes };
   return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, ...spec } };
 }

@@ -139,7 +139,7 @@ Deno.test("planSlots() asks for an operator when a control plane stays down, and
   const current = { ...FACTS.current, slots: held("a"), changed: [], reason, reasonCode };
   const members = [member("a"), member("b", WANTS)];
   const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, changedMs: 0, nowMs: 1e10 });
-  deepStrictEqual(plan.kind === "write" && plan.spec, current);
+  deepStrictEqual(plan.kind === "write" && plan.spec, { ...current, reboots: [] });
   match(
     messageOf(plan.kind === "write" ? plan.waiting : undefined),
     /^needs a person.*a must finish.*replace/,
@@ -266,22 +266,60 @@ Deno.test("planSlots() reports a component that may be restarting as progress", 
   strictEqual(severityOf(lastApiServer), "blocked");
 });
 
-Deno.test("a healthy control plane waits for one that returns from a requested reboot", () => {
-  const starting: Finding[] = [{ check: "kube-scheduler", message: "it is starting" }];
-  const plan = (a: readonly Finding[], b: readonly Finding[], state: Partial<SlotMember> = {}) =>
+Deno.test("a change waits for a requested reboot, unless it may be a fix", () => {
+  const plan = (a: Partial<SlotMember>, b: Partial<SlotMember> = {}) =>
     planned({
       etcd: ETCD,
-      members: [member("a", WANTS), member("b", { isRebooting: true, ...state }), member("c")],
-      baselines: new Map([["a", a], ["b", b], ["c", []]]),
+      members: [member("a", { ...WANTS, ...a }), member("b", b)],
+      current: { ...FACTS.current, reboots: ["b"] },
+      reboots: [{ id: "b" }],
     });
-  deepStrictEqual(plan([], starting).holders, []);
-  match(plan([], starting).reason ?? "", /b is not healthy yet after its requested reboot/);
-  const unknown: Finding[] = [{ check: "node", message: "timeout", isInconclusive: true }];
-  deepStrictEqual(plan(unknown, starting).holders, []);
-  deepStrictEqual(plan([], unknown, WANTS).holders, ["b"]);
-  deepStrictEqual(plan([], []).holders, ["a"]);
-  deepStrictEqual(plan([], starting, { isRebooting: false }).holders, ["a"]);
-  // Either change may be a fix.
-  deepStrictEqual(plan(starting, starting).holders, ["a"]);
-  deepStrictEqual(plan([], starting, WANTS).holders, ["b"]);
+  deepStrictEqual(plan({}).holders, []);
+  match(plan({}).reason ?? "", /b must finish first/);
+  deepStrictEqual(plan({ slotRequest: SlotRequest.UNHEALTHY }).holders, []);
+  deepStrictEqual(plan({ isBroken: true }).holders, ["a"]);
+  deepStrictEqual(plan({}, WANTS).holders, ["b"]);
 });
+
+const holding = (slots: string, reboots = "") => ({
+  current: { ...FACTS.current, slots: held(...slots), reboots: [...reboots] },
+});
+const PATCHED = { members: [member("a", WANTS)] };
+const PAUSE = {
+  kind: "pause",
+  blocker: RolloutReason.ClusterLocked(),
+  untilMs: 1,
+  retryAfterMs: 1,
+} as const;
+
+/** Who has a slot after `c` and then `b` have requested a reboot. */
+const REBOOT_CASES: Readonly<Record<string, readonly [Partial<SlotFacts>, string]>> = {
+  "go to the oldest request": [{}, "c"],
+  "have their own limit": [{ rebootLimit: 2 }, "bc"],
+  "are kept": [holding("", "b"), "b"],
+  "end with their request": [holding("", "a"), ""],
+  "wait for a change, even if that waits for the budget": [
+    { ...holding("a"), members: [member("a", { isWaiting: true })] },
+    "",
+  ],
+  "go at once to a machine that is being changed": [holding("b"), "b"],
+  "go at once to a broken machine": [
+    { ...holding("a"), reboots: [{ id: "c" }, { id: "b", isBroken: true }] },
+    "b",
+  ],
+  "follow the changes in the queue": [PATCHED, ""],
+  "pass the changes that a pause holds": [{ ...PATCHED, hold: PAUSE }, "c"],
+  "pass a stopped rollout": [
+    { ...PATCHED, regressions: [{ machine: "b", change: "", findings: [] }] },
+    "c",
+  ],
+};
+
+for (const [name, [facts, expected]] of Object.entries(REBOOT_CASES)) {
+  Deno.test(`the slots of requested reboots ${name}`, () => {
+    const members = [..."abc"].map((id) => member(id));
+    const plan = planSlots({ ...FACTS, members, reboots: [{ id: "c" }, { id: "b" }], ...facts });
+    strictEqual(plan.spec.reboots?.join(""), expected);
+    strictEqual(typeof plan.retryAfterMs, "number");
+  });
+}

@@ -36,8 +36,6 @@ export interface SlotMember extends WaveMember {
   readonly isNew?: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
-  /** It has a grant for a requested reboot, which takes no slot. */
-  readonly isRebooting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
   /** In a set with a canary: the newest version that the machine may have received. */
@@ -60,6 +58,7 @@ export interface SlotFacts {
   readonly current: {
     readonly slots: readonly MachineSlot[];
     readonly changed?: readonly MachineSlot[];
+    readonly reboots?: readonly string[];
     readonly reason: string;
     readonly reasonCode?: string;
     readonly lastNumber: bigint;
@@ -72,6 +71,10 @@ export interface SlotFacts {
   readonly maxUnavailable?: number | undefined;
   /** The limit for upgrades; `limit` when absent. */
   readonly upgradeLimit?: number;
+  /** The requested reboots that ask for a slot or hold one, oldest first. */
+  readonly reboots?: readonly Pick<SlotMember, "id" | "isBroken">[];
+  /** The limit for them; `limit` when absent. */
+  readonly rebootLimit?: number;
   /** The machines with etcd members; absent for workers, and before etcd was bootstrapped. */
   readonly etcd: readonly TalosTarget[] | undefined;
   /** A pause or a closed maintenance window: slots are returned, but none is granted. */
@@ -97,14 +100,13 @@ export interface SlotFacts {
 export function queueOf(facts: SlotFacts): SlotMember[] {
   const holders = new Set(facts.current.slots.map(({ machine }) => machine));
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
-  const returning = returningMachines(facts);
   const rankOf = ({ id, slotRequest, goesFirst }: SlotMember): number => {
     const findings = facts.baselines?.get(id) ?? [];
     return [
       regressed.has(id),
       findings.some(({ check }) => check === "etcd"),
       findings.some(({ check }) => check === "kube-apiserver-readyz"),
-      slotRequest === SlotRequest.UNHEALTHY || returning.includes(id),
+      slotRequest === SlotRequest.UNHEALTHY,
       goesFirst,
       true,
     ].indexOf(true);
@@ -116,15 +118,10 @@ export function queueOf(facts: SlotFacts): SlotMember[] {
     .sort((a, b) => a.rank - b.rank).map(({ member }) => member);
 }
 
-/** The control planes that are not healthy yet after a requested reboot. */
-export function returningMachines({ members, baselines, etcd }: SlotFacts): string[] {
-  if (etcd === undefined) return [];
-  return members.filter(({ id, isRebooting }) => isRebooting && baselines?.get(id)?.length)
-    .map(({ id }) => id);
-}
-
 /** The machines that count against the limit. */
-export function busyMachines({ members, current: { slots }, etcd }: SlotFacts): string[] {
+export function busyMachines(
+  { members, current: { slots, reboots = [] }, etcd }: SlotFacts,
+): string[] {
   const gone = new Set(members.filter(({ isSkipped }) => isSkipped).map(({ id }) => id));
   const held = slots.map(({ machine }) => machine).filter((machine) => !gone.has(machine));
   // A control plane that leaves takes its etcd member with it.
@@ -133,7 +130,7 @@ export function busyMachines({ members, current: { slots }, etcd }: SlotFacts): 
     : members.filter(({ isLeaving, isConnected, isWaiting }) =>
       isLeaving && isConnected && !isWaiting
     );
-  return [...new Set([...held, ...leaving.map(({ id }) => id)])];
+  return [...new Set([...held, ...reboots, ...leaving.map(({ id }) => id)])];
 }
 
 /** The first machine that passed the health gate in this rollout and has become unhealthy since. */
@@ -141,19 +138,51 @@ export function findStop({ regressions, current }: SlotFacts): Regression | unde
   return regressions?.find(({ machine }) => !current.slots.some((s) => s.machine === machine));
 }
 
-/** The machines that may get a slot now, in order, before etcd is asked. */
-export function candidatesOf(facts: SlotFacts): SlotMember[] {
-  const { hold, current: { slots }, limit, upgradeLimit = limit, etcd } = facts;
-  const regressions = new Map(facts.regressions?.map((each) => [each.machine, each.findings]));
+/** A worker that has never been ready may have joined with the same fault, and has no pods to lose. */
+function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boolean {
+  return Boolean(isBroken && isNew) && etcd === undefined;
+}
+
+/** The queue without the machines that a pause, a window or a stopped rollout holds. */
+function allowedOf(facts: SlotFacts): SlotMember[] {
+  const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
   const isStopped = findStop(facts) !== undefined;
-  // A worker that has never been ready may have joined with the same fault, and has no pods to lose.
-  const failedToJoin = ({ isBroken, isNew }: SlotMember) => isBroken && isNew && etcd === undefined;
   // A stopped rollout changes only the machines that it broke: the change may be their fix.
   const mayNeedFix = (member: SlotMember) =>
-    regressions.has(member.id) || member.purpose === "repair" || failedToJoin(member);
-  const allowed = queueOf(facts).filter((member) =>
-    (hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
+    regressed.has(member.id) || member.purpose === "repair" || failedToJoin(member, facts);
+  return queueOf(facts).filter((member) =>
+    (facts.hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
   );
+}
+
+/**
+ * The machines that hold a slot for a requested reboot from now on. Changes go first, because one may
+ * fix what blocks the reboots. A machine that is broken or holds a slot is down already.
+ */
+export function assignReboots(facts: SlotFacts): string[] {
+  const { reboots = [], limit, rebootLimit = limit } = facts;
+  if (reboots.length === 0) return [];
+  const busy = new Set(busyMachines(facts));
+  const room = allowedOf(facts).length === 0 ? rebootLimit : 0;
+  for (const { id, isBroken } of reboots) if (isBroken) busy.add(id);
+  for (const { id } of reboots) if (busy.size < room) busy.add(id);
+  return reboots.map(({ id }) => id).filter((id) => busy.has(id)).sort();
+}
+
+/** The machines that may get a slot now, in order, before etcd is asked. */
+export function candidatesOf(facts: SlotFacts): SlotMember[] {
+  const { reboots = [], ...current } = facts.current;
+  const allowed = allowedOf(facts);
+  const next = selectNext(allowed, facts);
+  if (next.length > 0 || reboots.length === 0) return next;
+  // A reboot may be unable to finish without the fix of its own machine, or of a broken one.
+  const fixes = allowed.filter(({ id, isBroken }) => isBroken || reboots.includes(id));
+  return selectNext(fixes, { ...facts, current });
+}
+
+function selectNext(allowed: readonly SlotMember[], facts: SlotFacts): SlotMember[] {
+  const { current: { slots }, limit, upgradeLimit = limit, etcd } = facts;
+  const regressions = new Map(facts.regressions?.map((each) => [each.machine, each.findings]));
   // The machines that a wave has broken are down anyway.
   const reverted = allowed.filter(({ id, isBroken, findChange }) =>
     isBroken && regressions.has(id) &&
@@ -177,7 +206,7 @@ export function candidatesOf(facts: SlotFacts): SlotMember[] {
   const vital = etcd === undefined ? "kubelet" : "etcd";
   return allowed.filter((member) =>
     member.isBroken && regressions.get(member.id)?.some(({ check }) => check === vital) ||
-    regressions.size > 0 && failedToJoin(member)
+    regressions.size > 0 && failedToJoin(member, facts)
   ).slice(0, 1);
 }
 

@@ -86,7 +86,10 @@ function blockerOf(spec: MachineSetSlotsSpec | undefined): Reason | undefined {
 /** The slots of a machine's set. A slot that passes on wakes only its old and its new holder. */
 export const SET_SLOTS = partitioned(MachineSetSlots, LABEL_MACHINE_SET, (spec) => ({
   shared: blockerOf(spec)?.message,
-  own: spec?.slots.map(({ machine, number }) => [machine, number] as const) ?? [],
+  own: [
+    ...spec?.slots.map(({ machine, number }) => [machine, number] as const) ?? [],
+    ...spec?.reboots.map((machine) => [machine, "reboot"] as const) ?? [],
+  ],
 }));
 
 /** The input for the lock of a machine's cluster. */
