@@ -27,7 +27,7 @@ export interface SetMember {
   readonly membership: "staying" | "removed" | "leaving";
   readonly isConnected: boolean;
   readonly isReady: boolean;
-  /** It reports that it is not ready, but not for long enough to be broken. */
+  /** It reports that it is not ready, but still serves or is not broken yet. */
   readonly isUnsettled?: boolean;
   readonly isLocked: boolean;
   readonly etcd: "none" | "healthy" | "unhealthy";
@@ -60,8 +60,9 @@ export function setMembersOf(
       membership: phase === "running" ? "staying" : mayLeave ? "leaving" : "removed",
       isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
       isReady: status?.spec.ready === true,
-      isUnsettled: status?.spec.unreadySince !== undefined &&
-        storedCondition(status.spec, nowMs) === "unknown",
+      isUnsettled: status?.spec.degradedSince !== undefined ||
+        status?.spec.unreadySince !== undefined &&
+          storedCondition(status.spec, nowMs) === "unknown",
       isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
       etcd: etcdOf(status),
     };
