@@ -22,7 +22,7 @@ import {
   type NodeMetadata,
   type Taint,
 } from "../../talos/config/node_metadata.ts";
-import { findDisruptionWait, nodeTicketOf } from "../safety/disruption/tickets.ts";
+import { findDisruptionWait, nodeChangeIdOf } from "../safety/disruption/operation_ids.ts";
 import { heldTaintRisk } from "../safety/risk/held_taints.ts";
 import { type Acceptance, findRiskHold } from "../safety/risk/risk.ts";
 
@@ -102,7 +102,7 @@ function planTaints(facts: NodeMetadataFacts) {
     held: held.map(formatTaint),
     waiting: release.waiting,
     // The node stays cordoned until it has the taint.
-    ticket: release.ticket || (added.some(isEvicting) ? owned.disruptionTicket : ""),
+    operationId: release.operationId || (added.some(isEvicting) ? owned.disruptionTicket : ""),
   };
 }
 
@@ -111,11 +111,13 @@ function planRelease(taints: readonly Taint[], facts: NodeMetadataFacts) {
   const { acceptance, owned, disruption, drainBlocker, nowMs } = facts;
   const riskOf = (taint: Taint) => findRiskHold([heldTaintRisk(formatTaint(taint))], acceptance);
   const needsDrain = taints.some((taint) => isEvicting(taint) && riskOf(taint) === undefined);
-  const ticket = needsDrain && !drainBlocker ? owned.disruptionTicket || nodeTicketOf(nowMs) : "";
+  const operationId = needsDrain && !drainBlocker
+    ? owned.disruptionTicket || nodeChangeIdOf(nowMs)
+    : "";
   const waitOf = (taint: Taint) =>
     riskOf(taint) ??
-      (isEvicting(taint) ? drainBlocker ?? findDisruptionWait(disruption, ticket) : undefined);
-  return { ticket, held: taints.filter(waitOf), waiting: taints.map(waitOf).find(Boolean) };
+      (isEvicting(taint) ? drainBlocker ?? findDisruptionWait(disruption, operationId) : undefined);
+  return { operationId, held: taints.filter(waitOf), waiting: taints.map(waitOf).find(Boolean) };
 }
 
 /** Plans the next change of a Node. */
@@ -133,7 +135,7 @@ export function planNodeMetadata(
       labels: labels.keys,
       taints: taints.keys,
       heldTaints: taints.held,
-      disruptionTicket: taints.ticket,
+      disruptionTicket: taints.operationId,
     },
     ...waiting && { waiting },
   } as const;

@@ -13,7 +13,7 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { isNodeTicket } from "../../safety/disruption/tickets.ts";
+import { isNodeChange } from "../../safety/disruption/operation_ids.ts";
 import { UNCHECKED } from "../../safety/disruption/final_check.ts";
 import { clear, type Refusals } from "../../safety/disruption/guards.ts";
 import type { ApplyAction } from "../config_facts.ts";
@@ -105,7 +105,7 @@ export async function apply(
   if (!willReboot) return;
   // After a lost reply the machine has the new configuration already, but its services have the old one.
   const reboots = needsExplicitReboot(facts.status?.spec.talosVersion ?? "") ||
-    isNodeTicket(facts.current.spec.disruptionTicket) ||
+    isNodeChange(facts.current.spec.disruptionTicket) ||
     [previous.redactedCurrentMachineConfig, present ?? wanted]
       .some((before) => needsReboot(before, wanted, facts));
   if (!reboots) return;

@@ -35,7 +35,11 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { findDisruptionWait, isNodeTicket, nodeTicketOf } from "../../safety/disruption/tickets.ts";
+import {
+  findDisruptionWait,
+  isNodeChange,
+  nodeChangeIdOf,
+} from "../../safety/disruption/operation_ids.ts";
 import { findChangeBlocker, mayRequestSlot } from "../../safety/rollout/slot_state.ts";
 import { findWaveChange } from "../../safety/rollout/wave_change.ts";
 import { revertsWave } from "../../safety/rollout/waves.ts";
@@ -134,7 +138,7 @@ export function findApplyBlocker(
   return findChangeBlocker(slotState) ?? (hold?.kind === "pause" ? hold.blocker : undefined);
 }
 
-/** Whether the slot was granted for an earlier configuration, which a canary had passed. */
+/** Whether the slot was assigned for an earlier configuration, which a canary had passed. */
 export function isSlotOutdated(
   { slotState, config }: Pick<ApplyFacts, "slotState" | "config">,
 ): boolean {
@@ -226,7 +230,7 @@ function planApplyCall(
 
 /**
  * A reboot that a sent configuration needs is still needed after the next one. One that only waited
- * is forgotten, so that a revert ends the wait. A machine that is down already keeps its grant.
+ * is forgotten, so that a revert ends the wait. A machine that is down already keeps its budget slot.
  */
 function beforeDryRun({ current, boot, disruption }: ApplyFacts, isRunning: boolean) {
   const { preRebootBootId, isRebootUnsent, disruptionTicket = "" } = current?.spec ?? {};
@@ -245,11 +249,11 @@ function prepareReboot(
   { disruption, nodeChange, boot }: ApplyFacts,
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
   const { disruptionTicket, isRebootUnsent } = current.spec;
-  const ticket = nodeChange !== undefined && !isNodeTicket(disruptionTicket)
-    ? nodeTicketOf(current.metadata.version)
+  const operationId = nodeChange !== undefined && !isNodeChange(disruptionTicket)
+    ? nodeChangeIdOf(current.metadata.version)
     : disruptionTicket || `config/${current.metadata.version}`;
-  const waiting = findDisruptionWait(disruption, ticket);
-  if (waiting) return { ...kept(machine, current, { disruptionTicket: ticket }), waiting };
+  const waiting = findDisruptionWait(disruption, operationId);
+  if (waiting) return { ...kept(machine, current, { disruptionTicket: operationId }), waiting };
   if (!isRebootUnsent || current.spec.preRebootBootId !== boot) return undefined;
   return { ...kept(machine, current, { isRebootUnsent: false }), retryAfterMs: 0 };
 }

@@ -41,7 +41,7 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findDisruptionWait, findYield } from "../../safety/disruption/tickets.ts";
+import { findDisruptionWait, findYield } from "../../safety/disruption/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/installation.ts";
@@ -260,16 +260,16 @@ async function checkHealth(
     current.spec.lastConfigError === "" &&
     findApplyBlocker(machine, { ...inputs, nowMs: ports.clock.nowMs() }) === undefined &&
     inputs.admission.canaryWait === undefined;
-  const { disruptionTicket: ticket, preRebootBootId, trial, applyingSha256 } = current.spec;
-  const intent = { operation: "reboot", purpose: DisruptionPurpose.CONFIG, ticket } as const;
+  const { disruptionTicket: operationId, preRebootBootId, trial, applyingSha256 } = current.spec;
+  const intent = { operation: "reboot", purpose: DisruptionPurpose.CONFIG, operationId } as const;
   const check = applyingSha256 !== "" && preRebootBootId !== "" && (trial || isApplying)
     ? await runFinalCheck(machine, intent, { ports, reader, signal })
     : undefined;
-  // A machine that waits for its grant or its drain keeps its slot.
+  // A machine that waits for its budget slot or its drain keeps its rollout slot.
   const refusal = !isApplying || trial
     ? undefined
-    : findDisruptionWait(inputs.disruption, ticket)
-    ? findYield(inputs.disruption, ticket)
+    : findDisruptionWait(inputs.disruption, operationId)
+    ? findYield(inputs.disruption, operationId)
     : check?.refusal;
   const returnsSlot = refusal !== undefined || isSlotOutdated(inputs) ||
     slotState.slot?.wave !== undefined &&

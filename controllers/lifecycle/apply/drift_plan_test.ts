@@ -47,7 +47,7 @@ function configOf(...fields: string[]): string {
   return `version: v1alpha1\nmachine: {${["type: worker", ...fields].join(", ")}}\n`;
 }
 
-/** The machine `a` runs its first configuration. It never gets the grant for a reboot. */
+/** The machine `a` runs its first configuration. It never gets the budget slot for a reboot. */
 async function startFixture({ effect = "atOnce" }: { effect?: "atOnce" | "reboots" } = {}) {
   const machine = { config: undefined as string | undefined, applies: 0, reads: 0 };
   const talos: Partial<ConfigStatusPorts["talos"]> = {
@@ -93,7 +93,7 @@ async function startFixture({ effect = "atOnce" }: { effect?: "atOnce" | "reboot
       const sha256 = createHash("sha256").update(machine.config).digest("hex");
       return harness.update(TalosConfigHash, "a/v1alpha1", { sha256 });
     },
-    async grant() {
+    async assignSlot() {
       await waits("WaitingForRolloutSlot");
       await harness.update(MachineSetSlots, "s", { slots: [{ machine: "a", number: 1n }] });
     },
@@ -117,7 +117,7 @@ Deno.test("drift is reported, and undone only after its acknowledgement", async 
   await site.waits("ConfigDrift");
   deepStrictEqual([site.machine.applies, site.machine.reads], [0, 1]);
   await site.acknowledge();
-  await site.grant();
+  await site.assignSlot();
   await site.until(({ drift }) => strictEqual(drift, undefined));
   strictEqual(site.machine.config, configOf());
 });
@@ -130,7 +130,7 @@ Deno.test("drift holds a change, until the change includes it", async () => {
   await site.waits("ConfigDrift");
   await site.until(({ slotRequest }) => ok(!slotRequest));
   await site.desire(PATCH, BY_HAND);
-  await site.grant();
+  await site.assignSlot();
   await site.until(({ drift }) => strictEqual(drift, undefined));
   deepStrictEqual([site.machine.config, site.machine.applies], [configOf(PATCH, BY_HAND), 1]);
 });
@@ -139,7 +139,7 @@ Deno.test("a change that the machine has not reported yet is not overwritten", a
   await using site = await startFixture();
   site.machine.config = configOf(BY_HAND);
   await site.desire(PATCH);
-  await site.grant();
+  await site.assignSlot();
   await site.waits("ConfigDrift");
   strictEqual(site.machine.applies, 0);
   await site.until((spec) => {
@@ -151,7 +151,7 @@ Deno.test("a change that the machine has not reported yet is not overwritten", a
 Deno.test("drift while a reboot is prepared gives the slot and the node back", async () => {
   await using site = await startFixture({ effect: "reboots" });
   await site.desire(PATCH);
-  await site.grant();
+  await site.assignSlot();
   await site.until(({ disruptionTicket }) => ok(disruptionTicket));
   await site.edit(BY_HAND);
   await site.until(({ returnedSlot, disruptionTicket }) =>
@@ -192,7 +192,7 @@ Deno.test("a machine gets a new version of a secret, although its value is the s
     const secrets = new Map([["s", { value: "hunter2", version }]]);
     const text = insertSecrets(configOf("nodeLabels: {rack: $(secret:@s)}"), secrets);
     await harness.update(ClusterMachineConfig, "a", { data: new TextEncoder().encode(text) });
-    if (version === 1) await fixture.grant();
+    if (version === 1) await fixture.assignSlot();
     await until((spec) => match(spec.redactedCurrentMachineConfig, new RegExp(`s@${version}`)));
     strictEqual(machine.config, text);
   }

@@ -78,7 +78,7 @@ async function startFixture(members: string, effect: ApplyEffect = "reboots") {
   await harness.update(ClusterMachineConfig, "a", { data: configOf("second") });
   await untilWaits(harness, "WaitingForRolloutSlot");
   const slots = [{ machine: "a", number: 1n, wasWell: true }];
-  return { world, harness, grant: () => harness.update(MachineSetSlots, "s", { slots }) };
+  return { world, harness, assignSlot: () => harness.update(MachineSetSlots, "s", { slots }) };
 }
 
 function configOf(name: string): Uint8Array {
@@ -98,9 +98,9 @@ async function untilWaits(harness: Harness, expected: string): Promise<void> {
 }
 
 Deno.test("a slot holder is not rebooted while another etcd member is down", async () => {
-  const { world, harness, grant } = await startFixture("a b c!");
+  const { world, harness, assignSlot } = await startFixture("a b c!");
   await using _ = harness;
-  await grant();
+  await assignSlot();
   await untilWaits(harness, "EtcdQuorumAtRisk");
   strictEqual(world.applies, 0);
   world.etcd = fakeEtcd("a b c");
@@ -108,20 +108,20 @@ Deno.test("a slot holder is not rebooted while another etcd member is down", asy
 });
 
 Deno.test("a slot holder whose etcd stays down gets its fix although another member is down", async () => {
-  const { world, harness, grant } = await startFixture("a? b? c!");
+  const { world, harness, assignSlot } = await startFixture("a? b? c!");
   await using _ = harness;
-  await grant();
+  await assignSlot();
   await untilWaits(harness, "EtcdQuorumAtRisk");
   world.aheadMs = ETCD_DOWN_MS;
   await untilApplied(harness, "second");
 });
 
 Deno.test("after a state restore a slot holder waits until it is read and resumed", async () => {
-  const { world, harness, grant } = await startFixture("a b c");
+  const { world, harness, assignSlot } = await startFixture("a b c");
   await using _ = harness;
   await harness.create(ClusterMaintenance, "c", { pause: { isAutomatic: true } });
   await harness.create(RestoreCheck, "c", { pending: ["a", "b"] });
-  await grant();
+  await assignSlot();
   await untilWaits(harness, "WaitingForRestoreCheck");
   await harness.update(RestoreCheck, "c", { pending: ["b"] });
   await untilWaits(harness, "ClusterPaused");
@@ -134,10 +134,10 @@ Deno.test("after a state restore a slot holder waits until it is read and resume
 });
 
 Deno.test("a pause holds a slot holder's change that needs no reboot", async () => {
-  const { world, harness, grant } = await startFixture("a b c", "atOnce");
+  const { world, harness, assignSlot } = await startFixture("a b c", "atOnce");
   await using _ = harness;
   await harness.create(ClusterMaintenance, "c", { pause: {} });
-  await grant();
+  await assignSlot();
   await harness.settled();
   strictEqual(world.applies, 0);
   await harness.update(ClusterMaintenance, "c", { pause: { except: ["a"] } });

@@ -49,7 +49,7 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { listActiveSlots, REMOVAL_TICKET } from "../../safety/disruption/tickets.ts";
+import { listActiveSlots, REMOVAL_ID } from "../../safety/disruption/operation_ids.ts";
 import { isRequestFor } from "../../safety/disruption/pending_operations.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
@@ -117,7 +117,7 @@ export interface RemovalFacts {
   /** The check of the next destructive call: leaving etcd, or the reset. */
   readonly check: FinalCheck;
   readonly hasChecks?: boolean;
-  /** The machine has no grant of the disruption budget yet. */
+  /** The machine has no budget slot yet. */
   readonly isQueued?: boolean;
   /** The disks that a user has asked to wipe too. */
   readonly dataDisks?: readonly DataDisk[];
@@ -126,7 +126,7 @@ export interface RemovalFacts {
 /** The etcd membership of a control plane that is being removed. */
 export interface EtcdMembership {
   readonly cluster: string;
-  /** The control planes that have a rollout slot. One may be granted while etcd is queried. */
+  /** The control planes that have a rollout slot. One may be assigned while etcd is queried. */
   readonly findAway: () => Promise<readonly string[]>;
   /** The etcd member ID, or 0 if the machine never reported it. */
   readonly memberId: bigint;
@@ -239,7 +239,7 @@ function nextIntent(
   return {
     operation: isClusterLeaving ? "deleteCluster" : isForced ? "release" : next,
     purpose: DisruptionPurpose.REMOVAL,
-    ticket: node === undefined || resetAt !== undefined ? undefined : REMOVAL_TICKET,
+    operationId: node === undefined || resetAt !== undefined ? undefined : REMOVAL_ID,
   };
 }
 

@@ -367,7 +367,7 @@ function runningOutcome(situation: Situation): Outcome {
   const isStillConfigured = resetIn !== boot && removal.isAuthenticated;
   const hasNotBegun = resetIn === boot && !GOING_DOWN.has(stage) && toldMs > CALL_IGNORED_MS;
   if (resetIn !== undefined && !isStillConfigured && !hasNotBegun) return { kind: "wait", waiting };
-  // The node may have pods again, so the next reset needs its grant and its drain like the first.
+  // The node may have pods again, so the next reset needs its budget slot and its drain like the first.
   return progress.resetAt !== undefined && removal.node !== undefined
     ? { kind: "wait", waiting, progress: { resetAt: undefined } }
     : resets;

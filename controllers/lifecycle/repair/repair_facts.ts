@@ -42,7 +42,7 @@ import {
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { repairTicketOf } from "../../safety/disruption/tickets.ts";
+import { repairIdOf } from "../../safety/disruption/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
@@ -69,7 +69,7 @@ export const REPAIR_INPUTS = {
   restore: one(RestoreCheck),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots, MachineDisruption),
-  grants: unread(one(ClusterDisruptions)),
+  budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
   health: HEALTH_SOURCES,
@@ -193,7 +193,7 @@ async function checkReboot(status: Status, slot: MachineSlot, context: FinalChec
   const intent: Intent = {
     operation: "repair",
     purpose: DisruptionPurpose.REPAIR,
-    ticket: repairTicketOf(slot),
+    operationId: repairIdOf(slot),
   };
   return {
     check: await runFinalCheck(status, intent, context),

@@ -34,7 +34,7 @@ function memberOf(id: string): RepairMember {
   };
 }
 
-/** Three control planes and four workers, whose sets grant every requested slot. */
+/** Three control planes and four workers, whose sets assign every requested slot. */
 class RepairScenario {
   readonly actions: string[] = [];
   current = create(ClusterRepairStatusSpecSchema);

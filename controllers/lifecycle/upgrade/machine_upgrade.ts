@@ -73,7 +73,7 @@ import {
   type FinalCheckPorts,
   runFinalCheck,
 } from "../../safety/disruption/final_check.ts";
-import { upgradeTicketOf } from "../../safety/disruption/tickets.ts";
+import { upgradeIdOf } from "../../safety/disruption/operation_ids.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -144,7 +144,7 @@ export function machineUpgradeController(
         ? await runFinalCheck(machine, {
           operation: record.installed === undefined ? "install" : "reboot",
           purpose: DisruptionPurpose.UPGRADE,
-          ticket: upgradeTicketOf(record),
+          operationId: upgradeIdOf(record),
         }, { ports, reader, signal })
         : undefined;
       return { upgrade: { ...facts, health, check, findRisks } };

@@ -336,7 +336,7 @@ function planDueUpgrade(
   if (status !== undefined) {
     return { changes: statusOf(status), wantsSlot: mayRequestSlot(slotState) };
   }
-  return advance(record, "slotGranted", facts, { standing: UpgradeState.UPGRADING });
+  return advance(record, "slotAssigned", facts, { standing: UpgradeState.UPGRADING });
 }
 
 const PULL_FAILED = "the image cannot be pulled (retrying)";

@@ -16,11 +16,11 @@ import type { Changes, UpgradeDecision, UpgradeFacts } from "./upgrade_facts.ts"
 
 /** An event that moves an upgrade to its next step. */
 export type UpgradeEvent =
-  | "slotGranted"
+  | "slotAssigned"
   /** The machine is in maintenance mode, and its Talos is too old for the cluster. */
   | "maintenanceUpgradeDue"
   | "maintenanceUpgradeEnded"
-  /** The machine's MachineDisruption has its grant, and has finished or skipped the drain. */
+  /** The machine's MachineDisruption has its budget slot, and has finished or skipped the drain. */
   | "drained"
   /**
    * The target changed, quorum is at risk, another machine needs the slot, or this one was locked,
@@ -57,7 +57,7 @@ const DRAINING = { status: "draining the node", on: { drained: PREPARE_ETCD, can
 const STATES: Readonly<Record<Step, State>> = {
   [NONE]: {
     status: "",
-    on: { slotGranted: DRAIN, maintenanceUpgradeDue: INSTALL },
+    on: { slotAssigned: DRAIN, maintenanceUpgradeDue: INSTALL },
   },
   // Only earlier releases have stored this step.
   [INSPECT]: DRAINING,

@@ -23,8 +23,8 @@ import {
   findDisruptionWait,
   findYield,
   isReleased,
-  upgradeTicketOf,
-} from "../../safety/disruption/tickets.ts";
+  upgradeIdOf,
+} from "../../safety/disruption/operation_ids.ts";
 import { isServing } from "../../safety/health/condition.ts";
 import { isTalosReady } from "../../safety/health/return_plan.ts";
 import { HEALTH_POLL_MS } from "../../safety/health/gate.ts";
@@ -133,11 +133,11 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
   if (isCanceled(record, facts)) return advance(record, "canceled", facts);
   if (!isUp(facts)) return UNREACHABLE;
   const { disruption, nowMs } = facts;
-  const ticket = upgradeTicketOf(record);
-  const wait = findDisruptionWait(disruption, ticket) ?? facts.baselineWait;
+  const operationId = upgradeIdOf(record);
+  const wait = findDisruptionWait(disruption, operationId) ?? facts.baselineWait;
   if (wait === undefined) return advance(record, "drained", facts);
   const isQueued = disruption?.step === DisruptionStep.QUEUED;
-  if (findYield(disruption, ticket) !== undefined || isQueued && facts.hasFailedElsewhere) {
+  if (findYield(disruption, operationId) !== undefined || isQueued && facts.hasFailedElsewhere) {
     return advance(record, "canceled", facts, { retryAt: timestampFromMs(nowMs + YIELDED_MS) });
   }
   const error = wait.code === RemovalReason.DrainTimedOut.code ? wait.message : "";
@@ -295,7 +295,7 @@ export function needsCleanUp(record: MachineUpgradeSpec, facts: UpgradeFacts): b
 function release(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   if (elapsedMs(record, facts) < SKIPPED_MS) {
     if (needsCleanUp(record, facts)) return calling("cleanUp", record);
-    if (!isReleased(facts.disruption, upgradeTicketOf(record))) {
+    if (!isReleased(facts.disruption, upgradeIdOf(record))) {
       return { changes: {}, retryAfterMs: REQUEUE_MS };
     }
   }

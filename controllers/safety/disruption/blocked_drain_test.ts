@@ -16,7 +16,7 @@ import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../heal
 import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { decideGrants } from "./budget_plan.ts";
+import { assignBudgetSlots } from "./budget_plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import {
   ClusterMachine,
@@ -69,7 +69,10 @@ Deno.test("only a blocked drain yields, and only to a change that needs no reboo
       reader,
       new AbortController().signal,
     );
-    deepStrictEqual(decideGrants(facts).spec.waits.map(({ mustYield }) => mustYield), expected);
+    deepStrictEqual(
+      assignBudgetSlots(facts).spec.waits.map(({ mustYield }) => mustYield),
+      expected,
+    );
   }
 });
 
@@ -85,7 +88,7 @@ Deno.test("a blocked drain yields to the fix of a machine that was never ready",
   const inputs = await readInputs(BUDGET_INPUTS, cluster, reader);
   const { signal } = new AbortController();
   const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
-  deepStrictEqual(decideGrants(facts).spec.waits.map(({ mustYield }) => mustYield), [true]);
+  deepStrictEqual(assignBudgetSlots(facts).spec.waits.map(({ mustYield }) => mustYield), [true]);
 });
 
 Deno.test("the slot that a drain has yielded goes to the change that needs no reboot", async () => {

@@ -65,7 +65,7 @@ import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { lacksRolloutSlot } from "./tickets.ts";
+import { lacksRolloutSlot } from "./operation_ids.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "../rollout/reboot_free.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
@@ -150,7 +150,7 @@ export async function gatherBudgetFacts(
     const isGivenUp = node?.metadata.phase === "tearingDown" || machineLockOf(node?.metadata);
     (isGivenUp ? excused : down).push(status);
   }
-  // A machine that dies during its removal keeps its grant and its cordon, in case it comes back.
+  // A machine that dies during its removal keeps its slot and its cordon, in case it comes back.
   excused.push(
     ...statuses.filter(({ metadata: { id, labels }, spec }) =>
       spec.isRemoved && !(LABEL_CONNECTED in labels) &&
@@ -179,7 +179,7 @@ export async function gatherBudgetFacts(
   };
 }
 
-/** A new machine holds no data yet, and one that is being removed counts through its grant. */
+/** A new machine holds no data yet, and one that is being removed counts through its slot. */
 function isDown({ metadata: { annotations }, spec }: Status): boolean {
   // A status stays ready through the first seconds of a silence, again after each server start.
   const isAway = ANNOTATION_NOT_READY_REASON in annotations && spec.degradedSince === undefined ||

@@ -3,11 +3,12 @@
 /**
  * Decides which machines of a cluster may be down now.
  *
- * A grant is stored before the node is cordoned, and ends after the uncordon. Machines that are down
- * for any other reason count against the budget too. `guards.ts` says what a broken machine skips.
+ * A budget slot is stored before the node is cordoned, and ends after the uncordon. Machines that
+ * are down for any other reason count against the budget too. `guards.ts` says what a broken
+ * machine skips.
  *
- * Locks are taken in one order: rollout slot, grant, etcd mutex. A machine that waits here returns its
- * slot when another needs it first, and the quorum checks do not wait for it.
+ * Locks are taken in one order: rollout slot, budget slot, etcd mutex. A machine that waits here
+ * returns its rollout slot when another needs it first, and the quorum checks do not wait for it.
  *
  * @module
  */
@@ -19,7 +20,7 @@ import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterDisruptionsSpec,
   ClusterDisruptionsSpecSchema,
-  type DisruptionGrant,
+  type DisruptionGrant as BudgetSlot,
   DisruptionGrantSchema,
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
@@ -52,7 +53,7 @@ export interface Candidate {
   readonly drainBlocker?: Reason | undefined;
   /** The Jobs may fail because of the version that this rollback removes. */
   readonly skipsJobs?: boolean;
-  /** What waits for a slot of its set. A change that needs no reboot counts as a fix. */
+  /** What waits for a rollout slot of its set. A change that needs no reboot counts as a fix. */
   readonly slotWantedBy?: "fix" | "patch" | undefined;
 }
 
@@ -83,29 +84,28 @@ export interface BudgetFacts {
   readonly nowMs: number;
 }
 
-/** The new grants, and whether a machine waits only for the health checks. */
+/** The new slots, and whether a machine waits only for the health checks. */
 export interface BudgetDecision {
   readonly spec: ClusterDisruptionsSpec;
   readonly needsChecks: boolean;
 }
 
-/** Ends the grants of machines that are back, and makes the new ones that the budget allows. */
-export function decideGrants(facts: BudgetFacts): BudgetDecision {
+/** Ends the slots of machines that are back, and assigns the new ones that the budget allows. */
+export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
   const { current, nowMs } = facts;
   const candidates = new Map(facts.candidates.map((candidate) => [candidate.machine, candidate]));
-  const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (grant) => {
-    const candidate = candidates.get(grant.machine);
-    const isHeld = candidate?.disruption === grant.disruption && !candidate.holds?.turn &&
+  const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (slot) => {
+    const candidate = candidates.get(slot.machine);
+    const isHeld = candidate?.disruption === slot.disruption && !candidate.holds?.turn &&
       (candidate.step !== Step.UNCORDON || nowMs - candidate.sinceMs < SKIPPED_MS);
     return isHeld ? "kept" : "ended";
   });
-  const grants = new Map(kept.map((grant) => {
-    const { purpose = grant.purpose, step = Step.QUEUED, isBroken } =
-      candidates.get(grant.machine) ??
-        {};
-    // A machine that has recovered waits for the budget, so its grant must not block other machines.
-    const wasBroken = grant.wasBroken && (isBroken === true || step >= Step.READY);
-    return [grant.machine, { ...grant, wasBroken, ...step !== Step.QUEUED && { purpose } }];
+  const slots = new Map(kept.map((slot) => {
+    const { purpose = slot.purpose, step = Step.QUEUED, isBroken } = candidates.get(slot.machine) ??
+      {};
+    // A machine that has recovered waits for the budget, so its slot must not block other machines.
+    const wasBroken = slot.wasBroken && (isBroken === true || step >= Step.READY);
+    return [slot.machine, { ...slot, wasBroken, ...step !== Step.QUEUED && { purpose } }];
   }));
   // A result that is older than the return of a machine says nothing about that machine.
   const round = ended.length === 0 && current?.checkRound || String(nowMs);
@@ -116,14 +116,14 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
   const checked: (Reason | undefined)[] = [];
   let runsJobs = false;
   for (const candidate of facts.candidates.filter(({ step }) => step < Step.READY).sort(byTurn)) {
-    const grant = grants.get(candidate.machine);
-    const isAdmitted = candidate.hasStarted || admits(grant, candidate.purpose);
+    const slot = slots.get(candidate.machine);
+    const isAdmitted = candidate.hasStarted || admits(slot, candidate.purpose);
     const guarded = asGuarded(candidate);
     let reason = (isAdmitted ? undefined : findRefusal(guarded, candidate.holds ?? {})) ??
-      whyOverBudget(candidate, { ...facts, grants, candidateOf: candidates });
+      whyOverBudget(candidate, { ...facts, slots, candidateOf: candidates });
     if (reason === undefined && !isAdmitted && hasChecks(facts) && applies("jobs", guarded)) {
-      // The drain under an earlier grant may fail these checks. The wipe checks the data instead.
-      const ofObjects = !grant && applies("checks", guarded)
+      // The drain under an earlier slot may fail these checks. The wipe checks the data instead.
+      const ofObjects = !slot && applies("checks", guarded)
         ? whyObjectsFail(candidate, facts)
         : undefined;
       runsJobs ||= ofObjects === undefined && !candidate.skipsJobs;
@@ -138,8 +138,8 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
       reason ??= candidate.drainBlocker;
     }
     if (reason !== undefined) waits.push({ candidate, reason });
-    else if (!admits(grant, candidate.purpose)) {
-      grants.set(candidate.machine, grantFor(candidate, nowMs));
+    else if (!admits(slot, candidate.purpose)) {
+      slots.set(candidate.machine, slotFor(candidate, nowMs));
     }
   }
 
@@ -147,7 +147,7 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
     reason.code === DisruptionReason.DisruptionBudgetExhausted.code
   );
   const spec = create(ClusterDisruptionsSpecSchema, {
-    grants: [...grants.values()],
+    grants: [...slots.values()],
     waits: waits.map(({ candidate, reason }, place) => {
       const { message, code } = isFarBack(place, reason.code)
         ? DisruptionReason.WaitingForDisruptionBudget()
@@ -160,8 +160,8 @@ export function decideGrants(facts: BudgetFacts): BudgetDecision {
         mustYield: mustYield(candidate, reason, nowMs),
       };
     }),
-    unavailable: isExhausted ? facts.down.filter((machine) => !grants.has(machine)) : [],
-    ...runsJobs && facts.jobs.length > 0 && grants.size === kept.length && { checkRound: round },
+    unavailable: isExhausted ? facts.down.filter((machine) => !slots.has(machine)) : [],
+    ...runsJobs && facts.jobs.length > 0 && slots.size === kept.length && { checkRound: round },
     ...rememberSuspect(suspect, ended.length > 0, checked, facts),
   });
   return { spec, needsChecks: checked.length > 0 };
@@ -188,7 +188,7 @@ function byTurn(a: Candidate, b: Candidate): number {
     Number(!b.holds?.turn) - Number(!a.holds?.turn) || a.sinceMs - b.sinceMs;
 }
 
-function grantFor({ machine, disruption, purpose, isBroken }: Candidate, nowMs: number) {
+function slotFor({ machine, disruption, purpose, isBroken }: Candidate, nowMs: number) {
   const since = timestampFromMs(nowMs);
   return create(DisruptionGrantSchema, {
     machine,
@@ -203,9 +203,9 @@ function hasChecks({ jobs, objectChecks }: BudgetFacts): boolean {
   return jobs.length > 0 || objectChecks !== undefined;
 }
 
-/** Operations share the grant of their machine, but a removal must be admitted itself. */
-export function admits(grant: DisruptionGrant | undefined, purpose: Purpose): boolean {
-  return grant !== undefined && (purpose !== Purpose.REMOVAL || grant.purpose === purpose);
+/** Operations share the slot of their machine, but a removal must be admitted itself. */
+export function admits(slot: BudgetSlot | undefined, purpose: Purpose): boolean {
+  return slot !== undefined && (purpose !== Purpose.REMOVAL || slot.purpose === purpose);
 }
 
 /** Whether anything but the machine's own set can make it wait. */
@@ -214,33 +214,33 @@ export function isGoverned({ limit }: Pick<Candidate, "limit">, facts: BudgetFac
 }
 
 interface Ledger extends BudgetFacts {
-  readonly grants: ReadonlyMap<string, DisruptionGrant>;
+  readonly slots: ReadonlyMap<string, BudgetSlot>;
   readonly candidateOf: ReadonlyMap<string, Candidate>;
 }
 
-/** Why the only candidate, which has its grant, no longer fits the budget. */
+/** Why the only candidate, which has its slot, no longer fits the budget. */
 export function findBudgetRefusal(facts: BudgetFacts): Reason | undefined {
   const [candidate] = facts.candidates;
-  const grants = new Map(facts.current?.grants.map((grant) => [grant.machine, grant]));
-  return candidate && whyOverBudget(candidate, { ...facts, grants, candidateOf: new Map() });
+  const slots = new Map(facts.current?.grants.map((slot) => [slot.machine, slot]));
+  return candidate && whyOverBudget(candidate, { ...facts, slots, candidateOf: new Map() });
 }
 
 function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined {
-  const { grants, candidateOf, down, excused } = ledger;
+  const { slots, candidateOf, down, excused } = ledger;
   const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
   const isLimited = isGoverned(candidate, ledger);
   if (candidate.hasStarted || !isLimited && !candidate.isControlPlane && !candidate.leaving) {
     return undefined;
   }
   const isOther = (machine: string) => machine !== candidate.machine && !excused.includes(machine);
-  const others = [...grants.values()].filter(({ machine }) => isOther(machine));
-  const isGranted = grants.has(candidate.machine);
+  const others = [...slots.values()].filter(({ machine }) => isOther(machine));
+  const hasSlot = slots.has(candidate.machine);
   if (!applies("budget", asGuarded(candidate))) {
-    return isGranted ? undefined : whyNotItsTurn(candidate, others, ledger);
+    return hasSlot ? undefined : whyNotItsTurn(candidate, others, ledger);
   }
   if (isLimited && ledger.hasUnobserved) return RemovalReason.WaitingForReconnect();
-  // The quorum checks do not see a control plane that has a grant and has not gone down yet.
-  const plane = !isGranted && candidate.isControlPlane &&
+  // The quorum checks do not see a control plane that has a budget slot and is not down yet.
+  const plane = !hasSlot && candidate.isControlPlane &&
     others.find(({ machine, purpose }) =>
       candidateOf.get(machine)?.isControlPlane && !down.includes(machine) &&
       (isLimited || purpose === Purpose.REBOOT)
@@ -251,18 +251,18 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   }
 
   const isInProgress = (machine: string): boolean => {
-    const grant = grants.get(machine);
-    return grant !== undefined && grant.purpose !== Purpose.DRAIN;
+    const slot = slots.get(machine);
+    return slot !== undefined && slot.purpose !== Purpose.DRAIN;
   };
   const unavailable = [...new Set([...others.map(({ machine }) => machine), ...down])]
     .filter(isOther);
   if (fits(candidate, unavailable, ledger)) return whyOverDeleteStrategy(candidate, others, ledger);
-  // A machine with a grant stops for a machine that has failed, and for earlier grants: its own may
+  // A machine with a slot stops for a machine that has failed, and for earlier slots: its own may
   // date from a time when it was broken, or their machines were locked.
-  const order = [...grants.keys()];
+  const order = [...slots.keys()];
   const earlier = order.slice(0, order.indexOf(candidate.machine)).filter(isOther);
-  const hasFailed = (machine: string) => grants.get(machine)?.wasBroken ?? true;
-  if (isGranted && !unavailable.some(hasFailed) && fits(candidate, earlier, ledger)) {
+  const hasFailed = (machine: string) => slots.get(machine)?.wasBroken ?? true;
+  if (hasSlot && !unavailable.some(hasFailed) && fits(candidate, earlier, ledger)) {
     return undefined;
   }
   const lasting = unavailable.filter((machine) => !isInProgress(machine));
@@ -274,10 +274,10 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
 /** A machine that another operation has drained counts only once its removal is admitted. */
 function whyOverDeleteStrategy(
   { machine, leaving }: Candidate,
-  others: readonly DisruptionGrant[],
-  { grants, candidateOf }: Ledger,
+  others: readonly BudgetSlot[],
+  { slots, candidateOf }: Ledger,
 ): Reason | undefined {
-  if (leaving === undefined || admits(grants.get(machine), Purpose.REMOVAL)) return undefined;
+  if (leaving === undefined || admits(slots.get(machine), Purpose.REMOVAL)) return undefined;
   const busy = others.filter((other) => admits(other, Purpose.REMOVAL))
     .map((other) => other.machine).filter((id) =>
       candidateOf.get(id)?.leaving?.set === leaving.set
@@ -304,7 +304,7 @@ function fits(
  */
 function whyNotItsTurn(
   candidate: Candidate,
-  others: readonly DisruptionGrant[],
+  others: readonly BudgetSlot[],
   ledger: Ledger,
 ): Reason | undefined {
   const busy = others.filter(({ machine, since, wasBroken }) => {

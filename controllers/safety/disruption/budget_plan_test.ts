@@ -22,22 +22,22 @@ const FAILED_JOB = { jobs: [{ name: "ceph", round: "1", isPassed: false, failure
 const BLOCKED = { step: Step.DRAIN, drainBlocker: RemovalReason.DrainBlockedByPDB("db") };
 
 const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>, string]>> = {
-  "grants one machine, whatever the operations": [
+  "admits one machine, whatever the operations": [
     [candidate("a", { sinceMs: 1 }), candidate("b", { purpose: Purpose.REMOVAL })],
     {},
     "b a:WaitingForDisruptionBudget",
   ],
-  "grants all without a budget": [
+  "admits all without a budget": [
     [candidate("a", UNLIMITED), candidate("b", UNLIMITED)],
     { down: ["c"], hasUnobserved: true },
     "a b",
   ],
-  "keeps a grant until the uncordon": [
+  "keeps a slot until the uncordon": [
     [candidate("a", { step: Step.UNCORDON }), candidate("b")],
     { current: HOLDS_A },
     "a b:WaitingForDisruptionBudget",
   ],
-  "ends a grant whose uncordon keeps failing": [
+  "ends a slot whose uncordon keeps failing": [
     [candidate("a", { step: Step.UNCORDON }), candidate("b")],
     { current: HOLDS_A, nowMs: 121_000 },
     "b",
@@ -52,7 +52,7 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { current: HOLDS_A },
     "a b:DisruptionBudgetExhausted",
   ],
-  "lets a machine that has recovered since its grant wait for an earlier one": [
+  "lets a machine that has recovered since its admission wait for an earlier one": [
     [candidate("a", { step: Step.DRAIN }), candidate("c", { step: Step.INSPECT })],
     { current: decide([candidate("a"), candidate("c", BROKEN)], { current: HOLDS_A }) },
     "a c c:WaitingForDisruptionBudget",
@@ -112,7 +112,7 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     {},
     "a c b:WaitingForDisruptionBudget",
   ],
-  "takes the slot from a blocked drain for a fix": [
+  "takes the rollout slot from a blocked drain for a fix": [
     [candidate("a", { ...BLOCKED, slotWantedBy: "fix" })],
     { current: HOLDS_A, nowMs: 30_000 },
     "a a:DrainBlockedByPDB:yields",
@@ -145,18 +145,18 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { domains: new Map([["a", "east"], ["b", "west"], ["c", "east"]]) },
     "a c b:WaitingForDisruptionBudget d:WaitingForDisruptionBudget",
   ],
-  "grants one control plane at a time": [
+  "admits one control plane at a time": [
     [candidate("a", PLANE), candidate("b", PLANE)],
     {},
     "a b:WaitingForDisruptionBudget",
   ],
-  "grants nothing while a check fails": [[candidate("a")], FAILING, "a:UpgradeCheckFailed"],
-  "grants nothing before the checks have run": [
+  "admits nothing while a check fails": [[candidate("a")], FAILING, "a:UpgradeCheckFailed"],
+  "admits nothing before the checks have run": [
     [candidate("a")],
     { objectChecks: "due" },
     "a:WaitingForHealthChecks",
   ],
-  "takes the slot from a machine that waits for one whose fix needs it": [
+  "takes the rollout slot from a machine that waits for one whose fix needs it": [
     [candidate("a", { slotWantedBy: "fix" })],
     { down: ["c"], nowMs: 30_000 },
     "a:DisruptionBudgetExhausted:yields",
@@ -169,11 +169,11 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
 };
 
 for (const [name, [candidates, facts, expected]] of Object.entries(CASES)) {
-  Deno.test(`decideGrants() ${name}`, () =>
+  Deno.test(`assignBudgetSlots() ${name}`, () =>
     strictEqual(summary(decide(candidates, facts)), expected));
 }
 
-Deno.test("decideGrants() needs a new run of the Jobs for each machine", () => {
+Deno.test("assignBudgetSlots() needs a new run of the Jobs for each machine", () => {
   const jobs = (
     round: string | undefined,
   ) => [{ name: "ceph", round, isPassed: true, failure: "" }];
@@ -190,7 +190,7 @@ Deno.test("decideGrants() needs a new run of the Jobs for each machine", () => {
   notStrictEqual(second.checkRound, asked.checkRound);
 });
 
-Deno.test("decideGrants() lets a fix pass a failing check only to the machine that was down last", () => {
+Deno.test("assignBudgetSlots() lets a fix pass a failing check only to the machine that was down last", () => {
   const back = decide([], { ...FAILING, current: HOLDS_A });
   const fix = { purpose: Purpose.CONFIG, disruption: "next" };
   const after = (candidates: Candidate[], nowMs = 2, current = back) =>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The controller that grants the right to take a machine down. It alone decides which machines of a
- * cluster may be down now, whatever their machine set and operation (`budget_plan.ts`).
+ * The controller that assigns budget slots. It alone decides which machines of a cluster may be
+ * down now, whatever their machine set and operation (`budget_plan.ts`).
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { decideGrants } from "./budget_plan.ts";
+import { assignBudgetSlots } from "./budget_plan.ts";
 import { runObjectChecks } from "./object_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -24,7 +24,7 @@ import { SUSPECT_MS } from "./timers.ts";
 const POLL_MS = 3_000;
 
 export function clusterDisruptionsController(ports: BudgetPorts): Controller {
-  // Only a failure is remembered, so that every grant follows a new run.
+  // Only a failure is remembered, so that every budget slot follows a new run.
   const failures = new Map<string, { readonly failure: string; readonly atMs: number }>();
   return defineController({
     name: "disruption.ClusterDisruptionsController",
@@ -38,7 +38,7 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
       const text = settingsOf(cluster.metadata).healthChecks;
       const last = failures.get(id);
       failures.delete(id);
-      const decision = text === undefined ? undefined : decideGrants(facts);
+      const decision = text === undefined ? undefined : assignBudgetSlots(facts);
       if (text === undefined || !decision?.needsChecks) return { facts };
       const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
       const target = await findKubernetesTarget(id, reader);
@@ -53,7 +53,7 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
       return { facts: { ...facts, objectChecks } };
     },
     plan: ({ metadata: { id } }, { facts }): Plan<typeof ClusterDisruptions> => {
-      const { spec } = decideGrants(facts);
+      const { spec } = assignBudgetSlots(facts);
       if (facts.candidates.length === 0 && spec.lastMachine === "") {
         return { kind: "destroy", reason: "no machine is taken down" };
       }

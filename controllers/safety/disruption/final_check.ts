@@ -3,7 +3,7 @@
 /**
  * The check immediately before a cluster machine is rebooted, upgraded, wiped or removed from etcd.
  *
- * Slots, grants and stored steps only schedule. This check reads the machine, its cluster and etcd
+ * Slots and stored steps only schedule. This check reads the machine, its cluster and etcd
  * again, and reads locks and pauses last, after the slow calls. Its result is never stored.
  *
  * @module
@@ -50,7 +50,7 @@ import { findQuorumRisk } from "../etcd/quorum.ts";
 import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../health/condition.ts";
 import { listConnected, type SurveyPort, trySurveyEtcd } from "../etcd/survey.ts";
 import type { HealthPorts } from "../health/gate.ts";
-import { findDisruptionWait, listActiveSlots } from "./tickets.ts";
+import { findDisruptionWait, listActiveSlots } from "./operation_ids.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
@@ -95,8 +95,8 @@ export interface FinalCheckContext {
 export interface Intent {
   readonly operation: Operation;
   readonly purpose: Purpose;
-  /** Absent if the machine runs no workloads, and so needs neither a grant nor a drain. */
-  readonly ticket: string | undefined;
+  /** Absent if the machine runs no workloads, and so needs neither a budget slot nor a drain. */
+  readonly operationId: string | undefined;
 }
 
 /** The result of the check. */
@@ -129,9 +129,9 @@ export async function runFinalCheck(
   const { ports: { clock }, reader } = context;
   const readState = async () => {
     const record = await reader.find(MachineDisruption, machine.metadata.id);
-    const turn = intent.ticket === undefined
+    const turn = intent.operationId === undefined
       ? undefined
-      : findDisruptionWait(record?.spec, intent.ticket);
+      : findDisruptionWait(record?.spec, intent.operationId);
     return {
       ...await readHolds(machine, intent.purpose, reader, clock.nowMs()),
       window: undefined,
@@ -160,7 +160,7 @@ export async function runFinalCheck(
 
 async function readEvidence(
   machine: Labelled,
-  { operation, purpose, ticket }: Intent,
+  { operation, purpose, operationId }: Intent,
   context: FinalCheckContext,
 ): Promise<Guarded & Refusals<"budget" | "drain" | "quorum" | "data">> {
   const { ports, reader, signal } = context;
@@ -177,13 +177,13 @@ async function readEvidence(
     operation: operation === "reboot" && planes.length === 1 ? "rebootOnlyControlPlane" : operation,
     isBroken: kind === "broken",
   };
-  const granted = ticket === undefined ? undefined : record;
+  const admitted = operationId === undefined ? undefined : record;
   const node = await findMachineNode(machine, reader);
-  const drain = granted && applies("drain", guarded)
+  const drain = admitted && applies("drain", guarded)
     ? whyDrainIsVoid(
-      granted.spec,
+      admitted.spec,
       kind,
-      await readCordon(ports.kubernetes, node, granted.spec, signal),
+      await readCordon(ports.kubernetes, node, admitted.spec, signal),
     )
     : undefined;
   const unnamed = node === undefined && purpose === Purpose.REMOVAL && applies("drain", guarded)
@@ -211,7 +211,7 @@ async function readEvidence(
     drain: drain ?? unnamed,
     quorum,
     data,
-    budget: granted && await checkBudget(cluster, granted, context),
+    budget: admitted && await checkBudget(cluster, admitted, context),
   };
 }
 

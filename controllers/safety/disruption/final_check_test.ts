@@ -80,7 +80,7 @@ const CHANGES = {
   stateRestored: (w, id) => w.put(RestoreCheck, "c", { pending: [id] }),
   now: request({ purpose: Purpose.REBOOT, now: true }),
   overridesLock: request({ purpose: Purpose.REBOOT, overridesLock: true }),
-  otherTicket: (w, id) => w.put(MachineDisruption, id, { tickets: ["other"] }),
+  otherOperation: (w, id) => w.put(MachineDisruption, id, { tickets: ["other"] }),
   draining: (w, id) =>
     w.put(MachineDisruption, id, { step: Step.DRAIN, reasonCode: "DrainingNode" }),
   uncordoned: (w) => w.isCordoned = false,
@@ -140,7 +140,7 @@ type Changes = readonly (keyof typeof CHANGES)[];
 function check(world: World, operation: keyof typeof INTENTS, id: string, changes: Changes) {
   const machine = world.drain(id);
   for (const name of changes) CHANGES[name](world, id);
-  return runFinalCheck(machine, { operation, purpose: INTENTS[operation], ticket: "t" }, {
+  return runFinalCheck(machine, { operation, purpose: INTENTS[operation], operationId: "t" }, {
     ...world,
     signal,
   });
@@ -159,7 +159,7 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["reboot", ["locked", "overridesLock"]],
   ["reboot", ["restoring"], "EtcdRestoreInProgress"],
   ["reboot", ["stateRestored", "now"], "WaitingForRestoreCheck"],
-  ["reboot", ["otherTicket", ...BROKEN], "WaitingForDisruptionBudget"],
+  ["reboot", ["otherOperation", ...BROKEN], "WaitingForDisruptionBudget"],
   ["reboot", ["draining"], "DrainingNode"],
   ["reboot", ["uncordoned"], "DrainingNode"],
   ["reboot", ["waived"], "DrainingNode"],
@@ -210,7 +210,7 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["leaveEtcd", ["lastReplica", "unreachable"], DATA],
   ["leaveEtcd", ["lastReplica", "unreachable", "halfOfLeasesExpired"], DATA],
   ["leaveEtcd", ["draining", "unreachable", "leaseExpired", "noApi"], "DrainingNode"],
-  ["leaveEtcd", ["lastReplica", "otherTicket", "otherDown", "unreachable", "leaseExpired"]],
+  ["leaveEtcd", ["lastReplica", "otherOperation", "otherDown", "unreachable", "leaseExpired"]],
   ...(["reboot", "repair", "wipe", "leaveEtcd"] as const).flatMap((operation) =>
     [
       [operation, ["paused", ...BROKEN], "ClusterPaused"],
@@ -283,10 +283,10 @@ Deno.test("the quorum holds no worker and no wipe, but the repair of a single co
   await assertResult(await check(createWorld("a!", "a"), "repair", "a", []), QUORUM);
 });
 
-Deno.test("a machine without workloads needs neither a grant nor a drain", async () => {
+Deno.test("a machine without workloads needs neither a budget slot nor a drain", async () => {
   const world = createWorld();
   world.put(MachineDisruption, "w", { wasBroken: true });
-  const intent = { operation: "reboot", purpose: Purpose.CONFIG, ticket: undefined } as const;
+  const intent = { operation: "reboot", purpose: Purpose.CONFIG, operationId: undefined } as const;
   const machine = world.put(ClusterMachine, "w", {});
   await assertResult(await runFinalCheck(machine, intent, { ...world, signal }), undefined);
 });

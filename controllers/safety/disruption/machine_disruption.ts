@@ -279,10 +279,10 @@ async function requestReboot(
   const { talos, clock, reboots } = ports;
   const { id, labels } = machine.metadata;
   if (!target || !request) throw new CodedError("unavailable", "The machine is unreachable");
-  const { ticket, purpose, powerCycle } = request.spec;
+  const { ticket: operationId, purpose, powerCycle } = request.spec;
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
   const send = async (): Promise<void> => {
-    const intent = { operation: "reboot", purpose, ticket } as const;
+    const intent = { operation: "reboot", purpose, operationId } as const;
     const check = await runFinalCheck(machine, intent, { ports, reader, signal });
     const cleared = await check.clear(target, signal);
     const untilMs = clock.nowMs() + AWAY_MS;

@@ -30,7 +30,7 @@ import {
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { SET_SLOTS } from "../rollout/slot_state.ts";
 import { BOOT } from "../../shared/talos_target.ts";
-import { REMOVAL_TICKET, repairTicketOf, upgradeTicketOf } from "./tickets.ts";
+import { REMOVAL_ID, repairIdOf, upgradeIdOf } from "./operation_ids.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "./timers.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
@@ -56,7 +56,7 @@ export type OperationFacts = FactsOf<typeof OPERATION_INPUTS> & { readonly nowMs
 /** An operation that wants the machine down. */
 export interface PendingOperation {
   readonly purpose: Purpose;
-  readonly ticket: string;
+  readonly operationId: string;
   /** It is past the point at which it could wait, so it only counts against the budget. */
   readonly hasStarted?: boolean;
   /** It has no call left to make that needs a drained node. */
@@ -69,7 +69,7 @@ type Member = Resource<typeof ClusterMachine>;
 export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
-  const tickets = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
+  const changes = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
   const request = findRequest(machine, facts)?.spec;
   const reboot = facts.current?.spec.reboot;
   const isSent = request?.purpose === Purpose.DRAIN ||
@@ -78,13 +78,13 @@ export function listPendingOperations(machine: Member, facts: OperationFacts): P
   return [
     ...ofRepair(machine.metadata.id, facts),
     ...ofUpgrade(facts),
-    ...tickets.map((ticket) => ({
+    ...changes.map((operationId) => ({
       purpose: Purpose.CONFIG,
-      ticket,
+      operationId,
       isSent: !facts.config?.spec.applyingSha256,
     })),
     ...request && request.purpose !== Purpose.REMOVAL
-      ? [{ purpose: request.purpose, ticket: request.ticket, isSent }]
+      ? [{ purpose: request.purpose, operationId: request.ticket, isSent }]
       : [],
   ];
 }
@@ -107,14 +107,14 @@ function ofRemoval(
   // A drained node stays down while its machine is disconnected.
   const isKept = isSent ? isResetting : current?.spec.cordoned;
   if (step < RemovalStep.DRAIN || !isConnected && !isKept) return [];
-  return [{ purpose: Purpose.REMOVAL, ticket: REMOVAL_TICKET, hasStarted: isSent, isSent }];
+  return [{ purpose: Purpose.REMOVAL, operationId: REMOVAL_ID, hasStarted: isSent, isSent }];
 }
 
 function ofRepair(id: string, { slots, repairs }: OperationFacts): PendingOperation[] {
   const slot = slots?.spec.slots.find(({ machine }) => machine === id);
   if (slot?.purpose !== REPAIR_PURPOSE) return [];
   const isSent = repairs?.spec.cases.find(({ machine }) => machine === id)?.step !== "queued";
-  return [{ purpose: Purpose.REPAIR, ticket: repairTicketOf(slot), isSent }];
+  return [{ purpose: Purpose.REPAIR, operationId: repairIdOf(slot), isSent }];
 }
 
 /** A machine that is upgraded before it has joined its cluster serves nothing. */
@@ -124,7 +124,7 @@ function ofUpgrade({ upgrade }: OperationFacts): PendingOperation[] {
   if (step === UpgradeStep.NONE || step === UpgradeStep.RELEASE) return [];
   return [{
     purpose: Purpose.UPGRADE,
-    ticket: upgradeTicketOf(upgrade.spec),
+    operationId: upgradeIdOf(upgrade.spec),
     hasStarted: step !== UpgradeStep.INSPECT && step !== UpgradeStep.DRAIN,
     isSent: step === UpgradeStep.RETURN || step === UpgradeStep.RECOVER,
   }];

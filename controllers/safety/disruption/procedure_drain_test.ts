@@ -25,9 +25,9 @@ import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,
   BLOCKED,
+  budgetSlotOf,
   decide,
   type Fields,
-  grantOf,
   LATE,
   LOCKED,
   NO_API,
@@ -74,7 +74,11 @@ function waitOf(machine: string): Facts {
 }
 
 const CASES: Readonly<Record<string, readonly [Fields, Facts, RegExp]>> = {
-  "does nothing with the grant of another machine": [{}, grantOf("d", "other"), /^QUEUED/],
+  "does nothing with the budget slot of another machine": [
+    {},
+    budgetSlotOf("d", "other"),
+    /^QUEUED/,
+  ],
   "stops a drain for its wait in the budget": [
     BLOCKED,
     waitOf("m"),
@@ -194,7 +198,7 @@ Deno.test("a skipped drain is void after a recovery only if it was skipped for a
   strictEqual(wasBroken({ ...BLOCKED, ...FAILED }, { ...REMOVAL, ...BASIC, ...BROKEN }), false);
 });
 
-Deno.test("an uncordoned node is no longer drained, and only a cordoned one keeps its grant", () => {
+Deno.test("an uncordoned node is no longer drained, and only a cordoned one keeps its budget slot", () => {
   const drained = { ...READY, isDrained: true };
   strictEqual(written(drained, { cordon: "lifted" }).spec.isDrained, false);
   strictEqual(written({ ...drained, ...BLOCKED }, { hasNode: false }).spec.isDrained, true);
@@ -224,7 +228,7 @@ Deno.test("a skipped drain does not count as a drain", () => {
 
 Deno.test("a drain is checked again for a pending call, and for a Node that a request has not met", () => {
   const isChecked = (purpose: Purpose, isSent: boolean, hadNoNode: boolean) =>
-    findNeededDrain([{ purpose, isSent, ticket: "t" }], {
+    findNeededDrain([{ purpose, isSent, operationId: "t" }], {
       current: fakeResource(MachineDisruption, "m", { isDrained: true, hadNoNode }),
     }).isDrained ?? false;
   strictEqual(isChecked(Purpose.REBOOT, false, false), true);
@@ -233,7 +237,10 @@ Deno.test("a drain is checked again for a pending call, and for a Node that a re
   strictEqual(isChecked(Purpose.DRAIN, true, true), true);
 });
 
-Deno.test("a queued machine is uncordoned only if it has a node and no grant", () => {
+Deno.test("a queued machine is uncordoned only if it has a node and no budget slot", () => {
   strictEqual(written({ cordoned: true }, REMOVAL).action, undefined);
-  strictEqual(written({ cordoned: true }, { ...grantOf("old"), hasNode: false }).action, undefined);
+  strictEqual(
+    written({ cordoned: true }, { ...budgetSlotOf("old"), hasNode: false }).action,
+    undefined,
+  );
 });

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The one procedure that takes a machine down: wait for a grant, cordon and drain the node, let the
- * operations act, and uncordon the node when none of them wants it down any more.
+ * The one procedure that takes a machine down: wait for a budget slot, cordon and drain the node,
+ * let the operations act, and uncordon the node when none of them wants it down any more.
  *
- * Operations that meet on one machine share its grant, so a fix reaches a machine that an earlier
- * change has broken. `guards.ts` says which operations drain a broken machine.
+ * Operations that meet on one machine share its budget slot, so a fix reaches a machine that an
+ * earlier change has broken. `guards.ts` says which operations drain a broken machine.
  *
  * @module
  */
@@ -47,7 +47,7 @@ import type {
   ProcedureFacts,
   Situation,
 } from "./procedure_facts.ts";
-import { isNodeTicket, lacksRolloutSlot } from "./tickets.ts";
+import { isNodeChange, lacksRolloutSlot } from "./operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -84,11 +84,11 @@ export function planDisruption(
   if (first === undefined) return planRelease(machine, stored, facts);
 
   const isOver = stored.step === Step.UNCORDON;
-  // The grant ends with the uncordon. If that fails, the next operation may be the fix.
+  // The budget slot ends with the uncordon. If that fails, the next operation may be the fix.
   if (isOver && stored.cordoned && stored.blocker === "") {
     return planRelease(machine, stored, facts);
   }
-  const begun = isOver ? enqueue(first.ticket, facts.nowMs) : {};
+  const begun = isOver ? enqueue(first.operationId, facts.nowMs) : {};
   const observed = { ...stored, ...begun, ...observe(stored, operations, facts) };
   const found = { ...facts, id: machine.metadata.id, operations };
   const record = { ...observed, rebootSlot: decideRebootSlot({ ...found, record: observed }) };
@@ -98,11 +98,11 @@ export function planDisruption(
   if (isPending && hasBegun && lacksRolloutSlot(record)) return planRelease(machine, stored, facts);
   const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
-    !stored.tickets.includes(first.ticket);
+    !stored.tickets.includes(first.operationId);
   if (isPending && (hasRecovered || isNewRemoval)) {
-    // A cordoned node keeps its grant, because it still uses the budget.
+    // A cordoned node keeps its budget slot, because it still uses the budget.
     const changes = {
-      ...enqueue(first.ticket, facts.nowMs),
+      ...enqueue(first.operationId, facts.nowMs),
       ...record.cordoned && { id: record.id },
     };
     return write(machine, record, {
@@ -126,11 +126,11 @@ function isOnlyQueued({ id, record, budget, evidence }: Situation, reasonCode = 
     record.unreadySince === undefined && record.rebootSlot !== RebootSlot.HELD;
 }
 
-/** The fields that ask for a new grant. */
-function enqueue(ticket: string, nowMs: number): Changes {
+/** The fields that ask for a new budget slot. */
+function enqueue(operationId: string, nowMs: number): Changes {
   return {
     ...enter(Step.QUEUED, nowMs),
-    id: `${ticket}@${nowMs}`,
+    id: `${operationId}@${nowMs}`,
     wasBroken: false,
     hasStarted: false,
   };
@@ -145,7 +145,7 @@ function observe(
   const condition = evidence && decideCondition(evidence, isNew ? {} : stored, nowMs);
   return {
     purpose: operations[0]?.purpose ?? Purpose.UNSPECIFIED,
-    tickets: operations.map(({ ticket }) => ticket),
+    tickets: operations.map(({ operationId }) => operationId),
     // An earlier release has started operations without a record.
     hasStarted: operations.some(({ hasStarted, isSent }) =>
       hasStarted && (isSent || isNew || stored.hasStarted)
@@ -159,16 +159,16 @@ function observe(
 const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
   [Step.QUEUED]: (situation) => {
     const { id, record, budget } = situation;
-    const grant = budget?.grants.find(({ machine, disruption }) =>
+    const slot = budget?.grants.find(({ machine, disruption }) =>
       machine === id && disruption === record.id
     );
     const waiting = DisruptionReason.WaitingForDisruptionBudget();
     const wait = findWait(situation);
-    if (!wait && admits(grant, record.purpose) && !lacksRolloutSlot(record)) {
+    if (!wait && admits(slot, record.purpose) && !lacksRolloutSlot(record)) {
       return begin(situation);
     }
-    // The last uncordon has failed. Without a grant, the budget does not count the node.
-    const isLeftOver = record.cordoned && grant === undefined && situation.hasNode;
+    // The last uncordon has failed. Without a budget slot, the budget does not count the node.
+    const isLeftOver = record.cordoned && slot === undefined && situation.hasNode;
     return { waiting, ...wait, ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS } };
   },
   [Step.INSPECT]: drain,
@@ -185,7 +185,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     // The earlier operation may have skipped the drain, and a user may have uncordoned the node.
     const added = record.purpose === Purpose.DRAIN && !record.isDrained
       ? operations
-      : operations.filter(({ ticket }) => !current?.spec.tickets.includes(ticket));
+      : operations.filter(({ operationId }) => !current?.spec.tickets.includes(operationId));
     return needsDrain({ ...situation, operations: added }) ? begin(situation) : reboot(situation);
   },
   [Step.UNCORDON]: () => ({}),
@@ -208,10 +208,10 @@ function needsDrain({ record, operations, drainMode, hasNode }: Situation): bool
   const drains = ({ purpose }: PendingOperation) =>
     applies("drain", asGuarded({ ...record, purpose })) &&
     !(isFixFirst && purpose === Purpose.DRAIN);
-  return operations.filter(drains).some(({ ticket, purpose }) =>
+  return operations.filter(drains).some(({ operationId, purpose }) =>
     purpose === Purpose.DRAIN ||
     drainMode !== "none" &&
-      (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeTicket(ticket))
+      (purpose !== Purpose.CONFIG || drainMode === "strict" || isNodeChange(operationId))
   );
 }
 
@@ -300,11 +300,11 @@ function endOfDrain(
 /** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
 function reboot(situation: Situation): Move {
   const { record, operations, boot, upgrade, verdict, nowMs } = situation;
-  const { ticket } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
-  if (ticket === undefined) return {};
+  const { operationId } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
+  if (operationId === undefined) return {};
   const { RebootInProgress, RebootStalled } = DisruptionReason;
   const isReachable = situation.evidence?.live !== undefined;
-  const progress = record.reboot?.ticket === ticket ? record.reboot : undefined;
+  const progress = record.reboot?.ticket === operationId ? record.reboot : undefined;
   if (progress === undefined || progress.boot === boot && progress.sent === undefined) {
     if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
       return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
@@ -319,7 +319,7 @@ function reboot(situation: Situation): Move {
       const tolerated = [...situation.failing ?? []];
       const changes = {
         reboot: create(RequestedRebootSchema, {
-          ticket,
+          ticket: operationId,
           boot,
           tolerated,
           baseline: situation.baseline,
@@ -359,7 +359,7 @@ function planRelease(
   const record = { ...stored, rebootSlot: RebootSlot.UNSPECIFIED };
   const isLeaving = isBeingRemoved(machine.metadata, setNode?.metadata);
   if (isLeaving && current !== undefined && config !== undefined && !config.spec.removal) {
-    // The removal is about to take the grant over.
+    // The removal is about to take the budget slot over.
     return write(machine, record, {});
   }
   const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");

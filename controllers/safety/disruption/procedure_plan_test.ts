@@ -12,9 +12,9 @@ import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,
   BLOCKED,
+  budgetSlotOf,
   decide,
   type Fields,
-  grantOf,
   LATE,
   LOCKED,
   NO_API,
@@ -28,7 +28,11 @@ import { create } from "@bufbuild/protobuf";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 
 const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, RegExp]>> = {
-  "does nothing with the grant of an earlier disruption": [{}, grantOf("old"), /^QUEUED - Wait/],
+  "does nothing with the budget slot of an earlier disruption": [
+    {},
+    budgetSlotOf("old"),
+    /^QUEUED - Wait/,
+  ],
   "drains before a patch reboots": [{}, {}, /^INSPECT/],
   "does not in basic mode": [{}, BASIC, /^READY/],
   "drains before a requested reboot in basic mode": [{}, { ...BASIC, ...REBOOT }, /^INSPECT/],
@@ -81,7 +85,7 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
     { ...REMOVAL, isConnected: false },
     /^DRAIN/,
   ],
-  "does not start a removal with the grant of another operation": [{}, REMOVAL, /^QUEUED/],
+  "does not start a removal with the budget slot of another operation": [{}, REMOVAL, /^QUEUED/],
   "drains an uncordoned node again": [
     { step: Step.READY, isDrained: true },
     { cordon: "lifted" },
@@ -122,9 +126,9 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
       grants: [{ machine: "m", disruption: "d", purpose: Purpose.REMOVAL }],
     }),
   }, /^READY .*drained/],
-  "repeats a failed uncordon while the next operation waits for its grant": [
+  "repeats a failed uncordon while the next operation waits for its budget slot": [
     { cordoned: true },
-    grantOf("old"),
+    budgetSlotOf("old"),
     /^QUEUED uncordon Wait/,
   ],
   "leaves a user's cordon": [{ step: Step.READY }, { config: undefined }, /^destroy/],

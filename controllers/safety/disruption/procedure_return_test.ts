@@ -106,7 +106,7 @@ const CASES: Readonly<Record<string, readonly [Fields, Facts, RegExp]>> = {
     IDLE,
     /^UNCORDON/,
   ],
-  "keeps the grant for a removal that is about to begin": [
+  "keeps the budget slot for a removal that is about to begin": [
     CORDONED,
     { ...LEAVING, ...IDLE },
     /^READY/,

@@ -31,7 +31,7 @@ export function decideRebootSlot(situation: Situation): RebootSlot {
 }
 
 function mustReturn(
-  { ticket, isSent }: PendingOperation,
+  { operationId, isSent }: PendingOperation,
   { record, holds, slots, evidence, nowMs }: Situation,
 ): boolean {
   const { step, reboot, reasonCode } = record;
@@ -44,7 +44,7 @@ function mustReturn(
     !record.isBroken;
   if (!mayYield || !CHANGE_WAITS.includes(slots?.spec.reasonCode ?? "")) return false;
   // The call may have succeeded although its response was lost.
-  if (step === Step.READY && reboot?.ticket === ticket) return elapsedMs > LOST_MS;
+  if (step === Step.READY && reboot?.ticket === operationId) return elapsedMs > LOST_MS;
   const isStalled = step === Step.QUEUED || evidence?.live === undefined ||
     storedReason(reasonCode, "").severity !== "progress";
   return isStalled && elapsedMs >= YIELD_MS;

@@ -8,10 +8,10 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
+  assignBudgetSlots,
   type BudgetDecision,
   type BudgetFacts,
   type Candidate,
-  decideGrants,
 } from "./budget_plan.ts";
 
 /** A queued upgrade of a healthy worker, with a budget of one. */
@@ -27,10 +27,10 @@ export function decideAll(
   facts: Partial<BudgetFacts> = {},
 ): BudgetDecision {
   const usual = { current: undefined, down: [], excused: [], hasUnobserved: false, jobs: [] };
-  return decideGrants({ candidates, ...usual, nowMs: 1, ...facts });
+  return assignBudgetSlots({ candidates, ...usual, nowMs: 1, ...facts });
 }
 
-/** The grants and waits of {@linkcode decideAll}. */
+/** The budget slots and waits of {@linkcode decideAll}. */
 export function decide(
   candidates: Candidate[],
   facts: Partial<BudgetFacts> = {},
@@ -38,7 +38,7 @@ export function decide(
   return decideAll(candidates, facts).spec;
 }
 
-/** The granted machines, then each waiting machine with its reason code. */
+/** The admitted machines, then each waiting machine with its reason code. */
 export function summary({ grants, waits }: ClusterDisruptionsSpec): string {
   return [
     ...grants.map(({ machine }) => machine),

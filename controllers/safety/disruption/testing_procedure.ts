@@ -63,12 +63,12 @@ export const LOCKED = { holds: { lock: RolloutReason.MachineLocked() } };
 /** The boot of a requested reboot is stored. */
 export const REBOOTING = { step: Step.READY, reboot: { ticket: "t", boot: "1" } };
 
-/** A budget with one grant. */
-export function grantOf(disruption: string, machine = "m") {
+/** A budget with one slot. */
+export function budgetSlotOf(disruption: string, machine = "m") {
   return { budget: create(ClusterDisruptions.schema, { grants: [{ machine, disruption }] }) };
 }
 
-/** The plan for a healthy machine with a grant, whose patch reboots it. */
+/** The plan for a healthy machine with a budget slot, whose patch reboots it. */
 export function planFor(fields: Fields, facts: Partial<ProcedureFacts>) {
   const { metadata, spec } = fakeResource(ClusterMachine, "m", {});
   const phase = facts.config?.spec.removal ? "tearingDown" : "running";
@@ -102,7 +102,7 @@ export function planFor(fields: Fields, facts: Partial<ProcedureFacts>) {
     hasNode: true,
     evidence: { live: liveStatus(true) },
     nowMs: 1,
-    ...grantOf("d"),
+    ...budgetSlotOf("d"),
     ...facts,
   });
 }

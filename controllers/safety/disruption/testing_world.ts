@@ -101,7 +101,7 @@ export function createWorld(members = "a b c", planes = "abc") {
         }),
     },
   };
-  /** Stores a grant and a finished drain for the ticket `t`, and returns the machine. */
+  /** Stores a budget slot and a finished drain for the operation ID `t`, and returns the machine. */
   const drain = (machine: string) => {
     put(ClusterDisruptions, "c", { grants: [{ machine }] });
     put(MachineDisruption, machine, { step: Step.READY, tickets: ["t"], isDrained: true });

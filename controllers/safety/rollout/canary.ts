@@ -77,7 +77,7 @@ function changingSlots({ members, current: { slots } }: SlotFacts): MachineSlot[
   const byId = new Map(members.map((member) => [member.id, member]));
   return slots.filter(({ machine, purpose, isCanary, tolerated, configVersion }) => {
     const { isSkipped = true, isConnected = false, sentVersion = 0 } = byId.get(machine) ?? {};
-    // A worker that takes a newer change than its slot was granted for is the canary of that change.
+    // A worker that takes a newer change than its slot was assigned for is the canary of that change.
     const isFirst = isCanary || configVersion !== "" && sentVersion > Number(configVersion);
     // The change may be the reason why a canary is disconnected.
     return purpose === "" && !isSkipped &&

@@ -22,7 +22,7 @@ interface Scenario {
 }
 
 /** The new slots: `a!` is a canary, and `a@2` is valid for version 2 of the configuration. */
-function granted({ slots = [], changed = [], unsettled = [], ...scenario }: Scenario): string {
+function assigned({ slots = [], changed = [], unsettled = [], ...scenario }: Scenario): string {
   const ids = [..."abc"];
   const findingsOf = (id: string) => {
     const check = scenario.failing?.[id];
@@ -132,5 +132,5 @@ const CASES: Readonly<Record<string, readonly [Scenario, string]>> = {
 
 for (const [name, [scenario, expected]] of Object.entries(CASES)) {
   Deno.test(`a set without an update strategy ${name}`, () =>
-    strictEqual(granted(scenario), expected));
+    strictEqual(assigned(scenario), expected));
 }

@@ -75,7 +75,7 @@ for (const [health, may] of LEAVING) {
   });
 }
 
-Deno.test("checkEtcd() grants no slot while a new member joins", async () => {
+Deno.test("checkEtcd() assigns no slot while a new member joins", async () => {
   match(await answer("leaves", ["+", "+", "+"], 1), /is joining/);
 });
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The controller that grants rollout slots. It alone decides which machines of a set may change
+ * The controller that assigns rollout slots. It alone decides which machines of a set may change
  * now.
  *
  * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus, its
@@ -93,16 +93,16 @@ export function machineSetSlotsController(
 ): Controller {
   const { talos, clock } = ports;
   const gate = createHealthGate(ports);
-  // For each set, a granted slot that may not be stored yet. By the set's next reconciliation the
-  // grant is either stored or lost.
-  const granted = new Map<string, EtcdCheck>();
+  // For each set, an assigned slot that may not be stored yet. By the set's next reconciliation the
+  // slot is either stored or lost.
+  const assigned = new Map<string, EtcdCheck>();
   return defineController({
     name: "rollout.MachineSetSlotsController",
     primary: MachineSet,
     inputs: INPUTS,
     output: MachineSetSlots,
     gather: async (set, reader, { inputs, signal }) => {
-      granted.delete(set.metadata.id);
+      assigned.delete(set.metadata.id);
       const facts = await gatherSlotFacts(set, inputs, reader, clock);
       const yielded = await withYieldedRepair(facts, inputs.repairs, reader);
       return await withHealth(yielded, inputs, { gate, reader, signal });
@@ -115,13 +115,13 @@ export function machineSetSlotsController(
           const { lastNumber, changed = [] } = options.facts.current;
           return { ...refusal, lastNumber, changed: [...changed] };
         }
-        granted.set(id, question);
+        assigned.set(id, question);
         markUnavailable(talos, {
           machine: question.machine,
-          isPending: () => granted.get(id) === question,
+          isPending: () => assigned.get(id) === question,
         });
       }),
-    finalize: ({ metadata }) => Promise.resolve(void granted.delete(metadata.id)),
+    finalize: ({ metadata }) => Promise.resolve(void assigned.delete(metadata.id)),
   });
 }
 

@@ -23,7 +23,7 @@ import { machineSetSlotsController } from "./machine_set_slots.ts";
 import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
 import { fakeFinalCheck } from "../disruption/testing.ts";
 
-Deno.test("a removal counts a member as unavailable once its slot is granted, even if not stored", async () => {
+Deno.test("a removal counts a member as unavailable once its slot is assigned, even if not stored", async () => {
   const talos = { ...HEALTHY_TALOS, ...fakeEtcd("a b c d e!") };
   const { etcdMembers } = talos;
   const removal = Promise.withResolvers<void>();

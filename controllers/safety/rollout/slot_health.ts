@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Runs the health checks that come before a rollout slot is granted: the re-check of the machines that
- * were already changed, and the baseline of the machines that are next.
+ * Runs the health checks that come before a rollout slot is assigned: the re-check of the machines
+ * that were already changed, and the baseline of the machines that are next.
  *
  * Nothing is checked while no machine waits, and the number of checks does not grow with the set.
  *

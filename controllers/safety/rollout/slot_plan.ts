@@ -41,7 +41,7 @@ import {
 } from "./slot_queue.ts";
 import { toleratedOf } from "./slot_state.ts";
 
-/** The action that checks etcd before a slot is granted or released. */
+/** The action that checks etcd before a slot is assigned or released. */
 export interface EtcdCheck {
   readonly kind: "returned" | "leaves";
   readonly machine: string;
@@ -61,7 +61,7 @@ const RECHECK_MS = 5_000;
 /** The interval at which an interrupted rollout is checked for its end, in ms. */
 const IDLE_MS = 30_000;
 
-/** Releases returned slots, and grants free slots. */
+/** Releases returned slots, and assigns free slots. */
 export function planSlots(facts: SlotFacts): SlotPlan {
   const { current: { reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
   const ended = listEnded(facts);
@@ -72,7 +72,7 @@ export function planSlots(facts: SlotFacts): SlotPlan {
   }
   const plan = {
     ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
-    ...ended.length === 0 ? grant(facts) : releaseSlots(ended, facts),
+    ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
   };
   const isOverdue = etcd !== undefined && hold === undefined && reason !== "" &&
     messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
@@ -126,7 +126,7 @@ function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan
   };
 }
 
-function grant(facts: SlotFacts): SlotPlan {
+function assignSlots(facts: SlotFacts): SlotPlan {
   const { current: { slots, reason, lastNumber }, etcd, baselines } = facts;
   const queue = queueOf(facts);
   if (queue.length === 0) return idle(facts);
@@ -137,13 +137,13 @@ function grant(facts: SlotFacts): SlotPlan {
   const next = candidates.filter((member) => hasBaseline(member, facts));
   const [first] = next;
   if (first === undefined) return waitForBaseline(head.id, facts);
-  const granted = next.map((member, index) =>
+  const assigned = next.map((member, index) =>
     slotFor(member, lastNumber + BigInt(index + 1), facts)
   );
   const plan = write(facts, {
-    slots: [...slots, ...granted],
+    slots: [...slots, ...assigned],
     reason: "",
-    lastNumber: lastNumber + BigInt(granted.length),
+    lastNumber: lastNumber + BigInt(assigned.length),
   });
   if (etcd === undefined) return next.length < queue.length ? { ...plan, retryAfterMs: 0 } : plan;
   const dependents = apiDependents(first.id, facts);

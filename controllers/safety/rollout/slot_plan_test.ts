@@ -115,7 +115,7 @@ Deno.test("planSlots() never reuses a slot number", () => {
   deepStrictEqual([spec?.slots?.map(({ number }) => number), spec?.lastNumber], [[8n], 8n]);
 });
 
-Deno.test("planSlots() releases slots during a hold, and grants none", () => {
+Deno.test("planSlots() releases slots during a hold, and assigns none", () => {
   const hold = {
     kind: "pause",
     blocker: RolloutReason.ClusterPaused(undefined, ""),
@@ -134,7 +134,7 @@ Deno.test("planSlots() releases slots during a hold, and grants none", () => {
   });
 });
 
-Deno.test("planSlots() asks for an operator when a control plane stays down, and grants no slot", () => {
+Deno.test("planSlots() asks for an operator when a control plane stays down, and assigns no slot", () => {
   const { message: reason, code: reasonCode } = RolloutReason.WaitingForRolloutSlot(["a"]);
   const current = { ...FACTS.current, slots: held("a"), changed: [], reason, reasonCode };
   const members = [member("a"), member("b", WANTS)];

@@ -77,7 +77,7 @@ export interface SlotFacts {
   readonly rebootLimit?: number;
   /** The machines with etcd members; absent for workers, and before etcd was bootstrapped. */
   readonly etcd: readonly TalosTarget[] | undefined;
-  /** A pause or a closed maintenance window: slots are returned, but none is granted. */
+  /** A pause or a closed maintenance window: slots are returned, but none is assigned. */
   readonly hold?: Hold | undefined;
   /** More machines will request a slot for the same rollout, although none does now. */
   readonly isOngoing?: boolean;

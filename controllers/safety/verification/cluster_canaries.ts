@@ -149,20 +149,20 @@ function judgeCanaries(
   const inconclusive: Entry[] = [...current?.spec.inconclusive ?? []];
   for (const each of verifications) {
     const { phase, probes, bootToEnd } = each.spec;
-    const grant = entryOf(each, current?.spec.canaries);
+    const entry = entryOf(each, current?.spec.canaries);
     const hasUnknown = probes.some(({ baseline, result }) =>
       baseline !== Result.FAILED && result !== Result.PASSED
     );
-    if (grant === undefined || phase !== Phase.PASSED || hasUnknown) continue;
+    if (entry === undefined || phase !== Phase.PASSED || hasUnknown) continue;
     const failed = entryOf(each, current?.spec.failed)?.changes ?? [];
     const changes = openChanges(each.spec).filter(({ needsReboot }) =>
       !needsReboot || bootToEnd !== ""
     )
-      .map(keyOf).filter((key) => grant.changes.includes(key) && !failed.includes(key));
+      .map(keyOf).filter((key) => entry.changes.includes(key) && !failed.includes(key));
     const lacksPods = probes.filter(isUntested).some(({ kind, test, result }) =>
       kind === "container" || test === "new-pod" || result === Result.UNKNOWN
     );
-    if (lacksPods) inconclusive.push({ machine: grant.machine, changes });
+    if (lacksPods) inconclusive.push({ machine: entry.machine, changes });
     proven.push(
       ...changes.filter((key) =>
         !lacksPods ||

@@ -290,7 +290,7 @@ function prepare(
   return write(machine, { ...spec, phase: Phase.VERIFYING, reboots, bootToEnd });
 }
 
-/** The machine to wait for, and its failure if it has one. `untested` lacks the own grant. */
+/** The machine to wait for, and its failure if it has one. `untested` lacks the own entry. */
 function findCanaryWait(
   { metadata: { id, labels } }: Member,
   spec: Spec,

@@ -57,7 +57,7 @@ function requireMember(operation: Operation): void {
   }
 }
 
-/** Stores a request. A repeated reboot keeps its ticket, and a repeated drain drains again. */
+/** Stores a request. A repeated reboot keeps its ID, and a repeated drain drains again. */
 export async function putRequest(
   operation: Operation,
   purpose: Purpose,

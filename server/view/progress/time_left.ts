@@ -2,7 +2,7 @@
 
 /**
  * Estimates how long a cluster's patches and upgrades still take. The length of a turn is measured
- * from the slots that a set has granted, and assumed until there are any.
+ * from the slots that a set has assigned, and assumed until there are any.
  *
  * @module
  */

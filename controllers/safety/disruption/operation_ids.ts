@@ -3,9 +3,10 @@
 /**
  * Tells an operation whether it may take its machine down.
  *
- * The operation stores its intent in its own status, where `pending_operations.ts` finds it. It acts only while
- * the machine's MachineDisruption is ready for its ticket. A ticket is never used again, so a record
- * that is about to be released cannot clear a later operation.
+ * The operation stores its intent in its own status, where `pending_operations.ts` finds it. It acts
+ * only while the machine's MachineDisruption is ready and lists its ID. An ID is never used again, so
+ * a record that is about to be released cannot clear a later operation. The API's fields for these
+ * IDs are named `ticket`.
  *
  * @module
  */
@@ -31,47 +32,52 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 
 type Disruption = MachineDisruptionSpec | undefined;
 
-/** The one ticket that recurs, after a cancellation. The final check reads the cordon again. */
-export const REMOVAL_TICKET = "removal";
+/** The one operation ID that recurs, after a cancellation. The final check reads the cordon again. */
+export const REMOVAL_ID = "removal";
 
-/** The ticket of one round of an upgrade. A rollback within the round has its own. */
-export function upgradeTicketOf({ rounds, target }: MachineUpgradeSpec): string {
+/** The operation ID of one round of an upgrade. A rollback within the round has its own. */
+export function upgradeIdOf({ rounds, target }: MachineUpgradeSpec): string {
   return `upgrade/${rounds}/${target?.version}/${target?.schematic.slice(0, 8)}`;
 }
 
-/** The ticket of the repair that holds a rollout slot. */
-export function repairTicketOf({ number }: MachineSlot): string {
+/** The operation ID of the repair that holds a rollout slot. */
+export function repairIdOf({ number }: MachineSlot): string {
   return `repair/${number}`;
 }
 
-/** The ticket of a new node name, node IP or NoExecute taint. */
-export function nodeTicketOf(serial: number): string {
+/** The operation ID of a new node name, node IP or NoExecute taint. */
+export function nodeChangeIdOf(serial: number): string {
   return `node/${serial}`;
 }
 
 /** Such a change stops pods without the graceful shutdown of a reboot, so `basic` drains for it too. */
-export function isNodeTicket(ticket: string): boolean {
-  return ticket.startsWith("node/");
+export function isNodeChange(operationId: string): boolean {
+  return operationId.startsWith("node/");
 }
 
-/** Why the operation with this ticket must wait; absent if it may take the machine down. */
-export function findDisruptionWait(disruption: Disruption, ticket: string): Reason | undefined {
-  if (!disruption?.tickets.includes(ticket)) return DisruptionReason.WaitingForDisruptionBudget();
+/** Why the operation with this ID must wait; absent if it may take the machine down. */
+export function findDisruptionWait(
+  disruption: Disruption,
+  operationId: string,
+): Reason | undefined {
+  if (!disruption?.tickets.includes(operationId)) {
+    return DisruptionReason.WaitingForDisruptionBudget();
+  }
   return disruption.step === Step.READY
     ? undefined
     : storedReason(disruption.reasonCode, disruption.reason);
 }
 
 /** Like {@linkcode findDisruptionWait}, but only if the operation must return its rollout slot. */
-export function findYield(disruption: Disruption, ticket: string): Reason | undefined {
-  return disruption?.mustYield && disruption.tickets.includes(ticket)
-    ? findDisruptionWait(disruption, ticket)
+export function findYield(disruption: Disruption, operationId: string): Reason | undefined {
+  return disruption?.mustYield && disruption.tickets.includes(operationId)
+    ? findDisruptionWait(disruption, operationId)
     : undefined;
 }
 
 /** Whether the node is uncordoned after an operation, or stays down for another one. */
-export function isReleased(disruption: Disruption, ticket: string): boolean {
-  return disruption?.step !== Step.UNCORDON && !disruption?.tickets.includes(ticket);
+export function isReleased(disruption: Disruption, operationId: string): boolean {
+  return disruption?.step !== Step.UNCORDON && !disruption?.tickets.includes(operationId);
 }
 
 /** Whether a requested reboot has no rollout slot. The other operations begin only with theirs. */

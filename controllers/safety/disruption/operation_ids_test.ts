@@ -12,11 +12,11 @@ import {
   ClusterDisruptions,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./tickets.ts";
+import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./operation_ids.ts";
 import { clearRow } from "./guards.ts";
 import { createWorld } from "./testing_world.ts";
 
-Deno.test("a disruption clears, yields and releases only for its own tickets", () => {
+Deno.test("a disruption clears, yields and releases only for its own operation IDs", () => {
   const [DRAINING, QUEUED] = ["DrainingNode", "WaitingForDisruptionBudget"];
   const cases = [
     [Step.READY, "t", false, [undefined, undefined, false]],

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-// What a machine may do once it has a grant, and what the budget remembers between decisions.
+// What a machine may do once it has a slot, and what the budget remembers between decisions.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -28,12 +28,12 @@ const FAILED_JOB = { jobs: [JOB] };
 const WANTED = { slotWantedBy: "patch" } as const;
 const LATER = { nowMs: YIELD_MS };
 
-/** The facts after these candidates were granted. */
-function granted(...candidates: Candidate[]): Partial<BudgetFacts> {
+/** The facts after these candidates were admitted. */
+function admitted(...candidates: Candidate[]): Partial<BudgetFacts> {
   return { current: decide(candidates.map((each) => ({ ...each, hasStarted: true }))) };
 }
 
-const A = granted(candidate("a"));
+const A = admitted(candidate("a"));
 const DRAINED = { purpose: Purpose.DRAIN };
 const ROLLING = { ...REMOVAL, leaving: { set: "s", limit: 1 } };
 
@@ -45,27 +45,27 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
   ],
   "continues the drain of a removal although the Jobs fail": [
     [candidate("a", { ...DRAIN, ...REMOVAL })],
-    { ...granted(candidate("a", REMOVAL)), ...FAILED_JOB },
+    { ...admitted(candidate("a", REMOVAL)), ...FAILED_JOB },
     "a",
   ],
   "removes a drained machine before one that waits for its share of the budget": [
     [candidate("a", ROLLING), candidate("b", { ...ROLLING, sinceMs: 1 })],
-    granted(candidate("b", DRAINED)),
+    admitted(candidate("b", DRAINED)),
     `b a:${FULL}`,
   ],
   "applies the delete strategy to machines that are drained already": [
     [candidate("a", { ...ROLLING, ...FREE }), candidate("b", { ...ROLLING, ...FREE })],
-    granted(candidate("a", DRAINED), candidate("b", DRAINED)),
+    admitted(candidate("a", DRAINED), candidate("b", DRAINED)),
     `a b b:${WAITS}`,
   ],
   "does not let a drained machine wait for a removal that waits for it": [
     [candidate("a", ROLLING), candidate("b", { ...ROLLING, ...DRAIN })],
-    granted(candidate("a", DRAINED), candidate("b", REMOVAL)),
+    admitted(candidate("a", DRAINED), candidate("b", REMOVAL)),
     `a b b:${WAITS}`,
   ],
   "continues two removals, although the delete strategy has become stricter": [
     ["a", "b"].map((id) => candidate(id, { ...ROLLING, ...FREE, ...DRAIN })),
-    granted(candidate("a", REMOVAL), candidate("b", REMOVAL)),
+    admitted(candidate("a", REMOVAL), candidate("b", REMOVAL)),
     "a b",
   ],
   "applies the delete strategy to each machine set separately": [
@@ -111,12 +111,12 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
   "does not wait for them only because of a control plane": [[candidate("a", FREE_PLANE)], {
     hasUnobserved: true,
   }, "a"],
-  "grants a worker beside a control plane": [
+  "admits a worker beside a control plane": [
     [candidate("a", PLANE), candidate("b", { limit: 3 })],
     {},
     "a b",
   ],
-  "grants a control plane beside a worker": [
+  "admits a control plane beside a worker": [
     [candidate("a", { limit: 3 }), candidate("b", PLANE)],
     {},
     "a b",
@@ -136,9 +136,9 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     {},
     `a b:${WAITS}`,
   ],
-  "lets two granted machines finish, although the budget has shrunk": [
+  "lets two admitted machines finish, although the budget has shrunk": [
     [candidate("a", { ...DRAIN, ...PLANE, limit: 1 }), candidate("b", { ...READY, ...PLANE })],
-    granted(candidate("a"), candidate("b")),
+    admitted(candidate("a"), candidate("b")),
     "a b",
   ],
   "calls the budget exhausted by a drain that only a user ends": [
@@ -156,9 +156,9 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     A,
     `a c:${WAITS}`,
   ],
-  "does not take the grant from a broken worker for that": [
+  "does not take the slot from a broken worker for that": [
     [candidate("a", READY), candidate("c", { ...BROKEN, ...DRAIN })],
-    granted(candidate("a"), candidate("c")),
+    admitted(candidate("a"), candidate("c")),
     "a c",
   ],
   "does not let a broken control plane wait for that": [
@@ -166,7 +166,7 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     A,
     "a c",
   ],
-  "takes the slot from a blocked upgrade for a patch": [[candidate("a", WANTED)], {
+  "takes the rollout slot from a blocked upgrade for a patch": [[candidate("a", WANTED)], {
     ...LATER,
     down: ["c"],
   }, `a:${FULL}:yields`],
@@ -184,7 +184,7 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { ...A, ...LATER },
     `a b:${WAITS}`,
   ],
-  "takes no slot from a removal, which has none": [
+  "takes no rollout slot from a removal, which has none": [
     [candidate("a", { ...REMOVAL, slotWantedBy: "fix" })],
     { ...LATER, down: ["c"] },
     `a:${FULL}`,
@@ -192,13 +192,13 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
 };
 
 for (const [name, [candidates, facts, expected]] of Object.entries(CASES)) {
-  Deno.test(`decideGrants() ${name}`, () =>
+  Deno.test(`assignBudgetSlots() ${name}`, () =>
     strictEqual(summary(decide(candidates, facts)), expected));
 }
 
-Deno.test("a grant keeps its start, and follows the purpose of its drain", () => {
-  const [grant] = decide([candidate("a", { ...DRAIN, ...REBOOT })], { ...A, nowMs: 9 }).grants;
-  deepStrictEqual([grant?.purpose, instantMs(grant?.since)], [Purpose.REBOOT, 1]);
+Deno.test("a slot keeps its start, and follows the purpose of its drain", () => {
+  const [slot] = decide([candidate("a", { ...DRAIN, ...REBOOT })], { ...A, nowMs: 9 }).grants;
+  deepStrictEqual([slot?.purpose, instantMs(slot?.since)], [Purpose.REBOOT, 1]);
 });
 
 Deno.test("the machines that are down are named only while they exhaust the budget", () => {
@@ -249,8 +249,8 @@ Deno.test("the machine that was down last stays suspect while another waits for 
   strictEqual(decide([], { ...FAILING, current, nowMs: SUSPECT_MS }).lastMachineUntil, undefined);
 });
 
-Deno.test("a grant forgets that its machine was broken only if it recovers before its fix", () => {
-  const facts = granted(candidate("a", BROKEN));
+Deno.test("a slot forgets that its machine was broken only if it recovers before its fix", () => {
+  const facts = admitted(candidate("a", BROKEN));
   const wasBroken = (fields: Partial<Candidate>) =>
     decide([candidate("a", fields)], facts).grants[0]?.wasBroken;
   deepStrictEqual([wasBroken({ ...DRAIN, ...BROKEN }), wasBroken(READY), wasBroken(DRAIN)], [
