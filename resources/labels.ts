@@ -44,6 +44,12 @@ export const ANNOTATION_HOSTNAME_PATTERN = "batuta.altlinux.org/hostname-pattern
 /** On a Cluster or MachineSet: the pool of `$(machine:address)`; with the suffix `.NAME`, of `$(machine:NAME)`. @setting */
 export const ANNOTATION_ADDRESS_POOL = "batuta.altlinux.org/address-pool";
 
+/**
+ * On a MachineClass or an InfraProvider: with `true`, Talos is installed over the operating system on
+ * a machine's only disk without an acknowledgement. @setting
+ */
+export const ANNOTATION_OVERWRITE_OS = "batuta.altlinux.org/overwrite-operating-system";
+
 // Nodes of machine sets.
 
 /** On a MachineSetNode that a machine class picked. Cluster templates ignore it. @status */

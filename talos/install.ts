@@ -25,6 +25,8 @@ export interface Installation {
   readonly image: string;
   /** Path of the disk; it is overwritten. */
   readonly disk: string;
+  /** Runs after the pull, which may take minutes, and throws to prevent the installation. */
+  readonly checkDisk?: () => Promise<void>;
   /** The value of META key 0x10, with which the installed machine is admitted. */
   readonly nodeToken: Secret;
 }
@@ -67,11 +69,12 @@ interface Options {
  */
 export async function installSystem(
   session: TalosSession,
-  { image, disk, nodeToken }: Installation,
+  { image, disk, nodeToken, checkDisk }: Installation,
   options: Options,
 ): Promise<InstallResult> {
   const { machine, images, lifecycle, state } = session;
   for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: image }, options));
+  await checkDisk?.();
   const request = { containerd: CONTAINERD, source: { imageName: image } };
   const first = await followInstaller(
     lifecycle.install({ ...request, destination: { disk } }, options),

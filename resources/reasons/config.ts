@@ -46,7 +46,7 @@ export const ConfigReason = defineReasons({
   NoInstallDisk: {
     severity: "actionRequired",
     message: (detail: string) => detail,
-    description: "The machine has no usable disk, or no disk matches the chosen install disk.",
+    description: "The machine has no empty, usable disk, or the chosen install disk is missing.",
     nextStep: "Choose another install disk, or add a suitable disk to the machine.",
   },
   ConfigInTryMode: {

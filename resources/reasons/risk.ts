@@ -21,6 +21,10 @@ export const RiskReason = defineReasons({
     "With the new configuration, a machine could not unlock or mount a volume at its next boot.",
     "Undo the change. To replace a key, add the new key in another slot and reboot first.",
   ),
+  InstallDiskHasData: risk(
+    "The installation would overwrite a disk that is not empty, or whose content is unknown.",
+    "Select another install disk, or acknowledge the risk if nobody needs the data.",
+  ),
   FirewallBlocksCluster: risk(
     "The ingress firewall would block a port that the machines of the cluster need between them.",
     "Add a NetworkRuleConfig that allows the port, or acknowledge the risk.",

@@ -58,6 +58,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "One machine of a cluster is down at a time, and every reboot is preceded by a drain.",
 }, {
+  key: "risks.confirmDiskOverwrite",
+  value: true,
+  since: "0.5",
+  effect: "An installation over an old operating system waits for an acknowledgement.",
+}, {
   key: "risks.rolloutWaves",
   value: true,
   since: "0.5",

@@ -16,6 +16,7 @@ import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
 import { findLiteralReferences } from "./literal_references.ts";
 import { findUnusedPatches } from "./unused_patches.ts";
+import { describeContent, isEmptyDisk } from "../../resources/machine/disks.ts";
 
 /** Builds the plan, without the diffs of its resources. */
 export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
@@ -53,7 +54,7 @@ function hostnamesOf(
 }
 
 /** Leaves out warnings and reboots, which depend on the health of machines at the moment. */
-function fingerprintOf({ steps }: Trial, { actions }: PreviewReply): string {
+function fingerprintOf({ steps }: Trial, { actions, installDisks }: PreviewReply): string {
   const hash = createHash("sha256");
   const contentOf = (draft: ResourceDraft | undefined): unknown =>
     draft && [
@@ -73,6 +74,12 @@ function fingerprintOf({ steps }: Trial, { actions }: PreviewReply): string {
   for (const { weight, ref, count, machines } of actions) {
     if (weight !== Weight.DATA_LOSS) continue;
     hash.update(JSON.stringify([ref?.id, count, machines.toSorted()]));
+  }
+  const named = new Set(steps.map(({ ref }) => ref.id));
+  for (const [machine, disk] of Object.entries(installDisks)) {
+    // A class may take another machine with an empty disk, as when two clusters grow at once.
+    if (!named.has(machine) && isEmptyDisk(disk)) continue;
+    hash.update(JSON.stringify([machine, disk.id, describeContent(disk.content)]));
   }
   return hash.digest("hex");
 }

@@ -39,6 +39,11 @@ export const RISKS = section({
     "Gives a machine its earlier config patches back when a patch makes it fail the health gate, " +
       "and holds the patch. Otherwise the machine stays broken until the patch is fixed.",
   ),
+  confirmDiskOverwrite: flag(
+    false,
+    "An installation over an old operating system waits for an acknowledgement, and " +
+      "`machine install` refuses a disk with other data.",
+  ),
   rolloutWaves: flag(
     false,
     "Gives a change that needs no reboot to one worker, then to waves that double while no " +

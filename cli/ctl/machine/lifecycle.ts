@@ -21,6 +21,14 @@ import type { ConnectOptions } from "../connect.ts";
 import { acrossRestarts, isServerAway, waitFor } from "../live_view.ts";
 import { confirmDisruption } from "../plan/ask.ts";
 import { withMachine } from "./operations.ts";
+import {
+  describeDisk,
+  identifyDisks,
+  isEmptyDisk,
+  pathOfName,
+} from "../../../resources/machine/disks.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import type { InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
 
 /** Longer than the time after which the server fails a task, in ms. */
 const TASK_MS = 50 * 60_000;
@@ -35,15 +43,18 @@ interface LifecycleOptions extends ConnectOptions, ConfirmOptions {
 export async function runMachineLifecycle(word: string, options: LifecycleOptions): Promise<void> {
   const { talos: version = "", disk } = options;
   await withMachine(word, options, async ({ state, channel, machine: machineId }) => {
+    const found = disk === undefined ? undefined : await findDisk(state, machineId, disk);
+    const shown = found ? describeDisk(found) : disk;
     if (disk !== undefined && !options.yes && !willAsk(options)) {
       throw new CodedError(
         "failedPrecondition",
         `Cannot install Talos on machine "${word}" without confirmation: ` +
-          `the installation overwrites ${disk}; add --yes to confirm`,
+          `the installation overwrites ${shown}; add --yes to confirm`,
       );
     }
-    if (disk !== undefined) confirm({ question: `Overwrite ${disk} of machine ${word}?` }, options);
-    else {await confirmDisruption(
+    if (disk !== undefined) {
+      confirm({ question: `Overwrite ${shown} of machine ${word}?` }, options);
+    } else {await confirmDisruption(
         channel,
         { question: `Upgrade and reboot machine ${word}?` },
         options,
@@ -51,8 +62,9 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
     const operation = disk === undefined ? Operation.UPGRADE : Operation.INSTALL;
     const earlier = await readRequest(state, machineId);
     const steps = createClient(ManagementService, channel)
-      .maintenanceLifecycle({ machineId, operation, version, disk: disk ?? "" });
+      .maintenanceLifecycle({ machineId, operation, version, disk: found?.id ?? disk ?? "" });
     const say = (message: string) => writeOutput(`machine ${word}: ${message}\n`);
+    if (found && !isEmptyDisk(found)) say(`the install disk is ${shown}`);
     try {
       for await (const { message } of steps) say(message);
     } catch (error) {
@@ -64,6 +76,21 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
       say("the machine runs the new system from its disk");
     }
   });
+}
+
+/** The named disk, if its content is known. An older server knows neither contents nor IDs. */
+async function findDisk(
+  state: State,
+  machineId: string,
+  name: string,
+): Promise<InstallDisk | undefined> {
+  const devices =
+    (await findResource(state, MachineStatus, machineId))?.spec.hardware?.blockdevices ?? [];
+  const wanted = pathOfName(name.trim());
+  const found = identifyDisks(devices).filter(({ path }, at) =>
+    path === wanted || devices[at]?.symlinks.includes(wanted)
+  );
+  return found.length === 1 && found[0]?.content ? found[0] : undefined;
 }
 
 async function readStatus(state: State, machineId: string) {

@@ -9,19 +9,28 @@
 import { create, createRegistry } from "@bufbuild/protobuf";
 import { createCelCompiler } from "../../../lib/lang/cel/evaluate.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
-import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
+import {
+  DiscoveredVolumeSpecSchema,
+  DiskSpecSchema,
+} from "../../../proto/gen/talos/resource/block_pb.ts";
 import { CEL_ENVIRONMENTS } from "../../../talos/config/validate/cel_environments.ts";
 
 /** Whether a disk matches, or why the expression cannot be evaluated. */
 export type Selection = { readonly isSelected: boolean } | { readonly error: string };
 
-const compile = createCelCompiler(CEL_ENVIRONMENTS.disk, createRegistry(DiskSpecSchema));
+const compile = createCelCompiler(
+  CEL_ENVIRONMENTS.disk,
+  createRegistry(DiskSpecSchema, DiscoveredVolumeSpecSchema),
+);
 
 /** Compiles an expression. The returned function never throws. */
 export function compileDiskSelector(expression: string): (device: BlockDevice) => Selection {
   const evaluate = compile(expression);
   return (device) => {
-    const outcome = evaluate({ disk: diskOf(device), system_disk: device.systemDisk });
+    // The selectors of RAID and LVM members also see the disk as a volume.
+    const { devPath, size } = device;
+    const volume = create(DiscoveredVolumeSpecSchema, { type: "disk", devPath, size });
+    const outcome = evaluate({ disk: diskOf(device), volume, system_disk: device.systemDisk });
     if ("error" in outcome) return outcome;
     return typeof outcome.value === "boolean"
       ? { isSelected: outcome.value }

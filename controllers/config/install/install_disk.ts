@@ -22,6 +22,7 @@ import {
   pathOfName,
 } from "../../../resources/machine/disks.ts";
 import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
+import { type DiskUse, findReservedDisks } from "./configured_disks.ts";
 
 /** The user's selection: a path or an expression. The other field is empty. */
 export interface WantedDisk {
@@ -30,7 +31,7 @@ export interface WantedDisk {
 }
 
 /** The selected disk, or why no disk was selected. */
-export interface InstallDiskChoice {
+export interface SelectedDisk {
   /** Empty if no disk was selected. */
   readonly disk: string;
   /** Why no disk was selected, or a note if the result differs from the user's selection. */
@@ -81,11 +82,12 @@ export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDis
 export function chooseInstallDisk(
   disks: readonly CheckedDisk[],
   wanted: WantedDisk | undefined,
-): InstallDiskChoice {
+  uses: readonly DiskUse[] = [],
+): SelectedDisk {
   if (disks.length === 0) return none("the machine has not reported any disk yet");
   const system = disks.find(({ device, devPath }) => device.systemDisk && devPath !== "");
   const choice = wanted === undefined
-    ? system === undefined ? automatic(disks) : { disk: system.devPath, message: "" }
+    ? system === undefined ? automatic(disks, uses) : { disk: system.devPath, message: "" }
     : wanted.diskSelector === ""
     ? byName(wanted.disk, disks)
     : bySelector(wanted.diskSelector, disks);
@@ -98,7 +100,7 @@ export function chooseInstallDisk(
   };
 }
 
-function none(message: string): InstallDiskChoice {
+function none(message: string): SelectedDisk {
   return { disk: "", message };
 }
 
@@ -121,18 +123,37 @@ function physicalDisksOf(disks: readonly CheckedDisk[]): readonly CheckedDisk[] 
   return fixed.length > 0 ? fixed : plain;
 }
 
-function automatic(disks: readonly CheckedDisk[]): InstallDiskChoice {
+/** Whether a machine has no other disk on which Talos could be installed. */
+export function isOnlyDisk(disks: readonly CheckedDisk[], path: string): boolean {
   const physical = physicalDisksOf(disks);
-  const candidates = physical.filter(({ skipReason }) => skipReason === "");
-  const [first] = candidates.filter(({ device }) =>
-    isEmptyDisk(device) || physical.length === 1 && device.content?.kind !== Kind.DATA
-  ).toSorted((a, b) => a.device.size < b.device.size ? -1 : a.device.size > b.device.size ? 1 : 0);
+  return physical.length === 1 && physical[0]?.devPath === path;
+}
+
+/** Whether its content allows the server to choose a disk. */
+export function allowsAutomaticChoice(
+  disk: Pick<BlockDevice, "content">,
+  isOnly: boolean,
+): boolean {
+  return isEmptyDisk(disk) || isOnly && disk.content?.kind !== Kind.DATA;
+}
+
+function automatic(disks: readonly CheckedDisk[], uses: readonly DiskUse[]): SelectedDisk {
+  const physical = physicalDisksOf(disks);
+  const candidates = physical.filter(({ skipReason }) => skipReason === "")
+    .map(({ device, devPath }) => ({ ...device, devPath }));
+  const reserved = findReservedDisks(uses, candidates);
+  const [first] = candidates
+    .filter((disk) =>
+      !reserved.has(disk.devPath) && allowsAutomaticChoice(disk, physical.length === 1)
+    )
+    .sort((a, b) => Number(a.size - b.size));
   if (first !== undefined) return { disk: first.devPath, message: "" };
   if (candidates.length > 0) {
-    const listed = candidates.map(({ device, devPath }) =>
-      describeDisk({ ...device, path: devPath })
+    const listed = candidates.map(({ devPath: path, ...disk }) =>
+      describeDisk({ ...disk, path }) +
+      (reserved.has(path) ? `, used by ${reserved.get(path)}` : "")
     );
-    return none(`no disk is empty: ${listed.join("; ")}; select the install disk, or wipe one`);
+    return none(`no disk is empty and unused: ${listed.join("; ")}; select the install disk`);
   }
   const [built] = disks.filter(({ skipReason }) => skipReason === "");
   return none(
@@ -149,7 +170,7 @@ function reasonsOf(disks: readonly CheckedDisk[]): string {
   ).join("; ");
 }
 
-function bySelector(expression: string, disks: readonly CheckedDisk[]): InstallDiskChoice {
+function bySelector(expression: string, disks: readonly CheckedDisk[]): SelectedDisk {
   const select = compileDiskSelector(expression);
   const selected: CheckedDisk[] = [];
   for (const disk of disks) {
@@ -168,7 +189,7 @@ function bySelector(expression: string, disks: readonly CheckedDisk[]): InstallD
     : { disk: first.devPath, message: "" };
 }
 
-function byName(name: string, disks: readonly CheckedDisk[]): InstallDiskChoice {
+function byName(name: string, disks: readonly CheckedDisk[]): SelectedDisk {
   const found = disks.filter(({ devPath }) => devPath === name);
   const named = found.length > 0
     ? found

@@ -61,8 +61,8 @@ export interface InstallationFacts {
   readonly words: string;
   /** Set if the cluster is locked. */
   readonly lock: Reason | undefined;
-  /** Set if the installer image has a risk that holds the installation back. */
-  readonly imageHold?: Reason | undefined;
+  /** Set if the install disk or the installer image holds the installation back. */
+  readonly installHold?: Reason | undefined;
   readonly nowMs: number;
 }
 
@@ -227,7 +227,7 @@ function continueStep(before: Progress, facts: InstallationFacts): Step {
 function installStep(before: Progress, target: TalosTarget, facts: InstallationFacts): Step {
   const { image, disk } = facts;
   if (facts.lock !== undefined) return { spec: before, waiting: facts.lock };
-  if (facts.imageHold) return { spec: before, waiting: facts.imageHold, retryAfterMs: 5_000 };
+  if (facts.installHold) return { spec: before, waiting: facts.installHold, retryAfterMs: 5_000 };
   if (image === undefined) {
     return { spec: before, waiting: MachineReason.WaitingForMachineData("platform and schematic") };
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Publishes the selected install disk of each machine, and why other disks cannot be used.
+ * Publishes the selected install disk of each machine, and why other disks cannot be used. The status
+ * has a cluster label while a member waits for its installation.
  *
  * @module
  */
@@ -10,16 +11,30 @@ import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import {
+  MachineInstallation,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { checkDisks, chooseInstallDisk, type InstallDiskChoice } from "./install_disk.ts";
-import { chosenBy, DISK_SELECTION_INPUTS, type DiskSelections } from "./install_disk_selection.ts";
+import { checkDisks } from "./install_disk.ts";
+import { DISK_CHOICE_INPUTS, resolveInstallDisk } from "./install_disk_choice.ts";
+import { chosenBy } from "./install_disk_selection.ts";
+import { wasConfigured } from "./installation_plan.ts";
+import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+
+const INPUTS = {
+  ...DISK_CHOICE_INPUTS,
+  installation: one(MachineInstallation),
+  applied: quiet(one(ClusterMachineConfigStatus)),
+};
 
 export function machineInstallDiskStatusController(): Controller {
   return defineController({
     name: "config.MachineInstallDiskStatusController",
     primary: MachineStatus,
-    inputs: DISK_SELECTION_INPUTS,
+    inputs: INPUTS,
     output: MachineInstallDiskStatus,
     plan: planMachineInstallDiskStatus,
   });
@@ -28,24 +43,33 @@ export function machineInstallDiskStatusController(): Controller {
 /** Selects the install disk. */
 export function planMachineInstallDiskStatus(
   machine: Resource<typeof MachineStatus>,
-  requested: DiskSelections,
+  facts: FactsOf<typeof INPUTS>,
 ): Plan<typeof MachineInstallDiskStatus> {
-  const judged = checkDisks(machine.spec.hardware?.blockdevices ?? []);
-  const disks = judged.map(({ devPath, skipReason, members }) => ({
+  const { node, patches, current, installation, applied } = facts;
+  const devices = machine.spec.hardware?.blockdevices ?? [];
+  const disks = checkDisks(devices).map(({ devPath, skipReason, members }) => ({
     devPath,
     selectable: skipReason === "",
     skipReason,
     members: [...members],
   }));
-  const wanted = chosenBy(requested);
-  const choice: InstallDiskChoice = "conflict" in wanted
-    ? { disk: "", message: wanted.conflict }
-    : chooseInstallDisk(judged, wanted.wanted);
-  const selection = JSON.stringify([wanted, disks]);
+  const hasSystem = devices.some(({ systemDisk }) => systemDisk);
+  // The path is part of the configuration, which must not change when no system disk is reported.
+  const isKept = !hasSystem && current !== undefined && current.spec.disk !== "" &&
+    patches !== undefined && wasConfigured(applied) &&
+    (Boolean(installation?.spec.systemDisk) || !machine.spec.maintenance);
+  const { disk, message, choice } = isKept ? current.spec : resolveInstallDisk(devices, facts);
+  const isInstalled = hasSystem || isKept && Boolean(installation?.spec.systemDisk);
+  const cluster = isInstalled ? undefined : patches?.metadata.labels[LABEL_CLUSTER];
+  const selection = JSON.stringify([chosenBy(facts), disks]);
   return {
     kind: "write",
+    labels: cluster === undefined ? {} : { [LABEL_CLUSTER]: cluster },
     spec: {
-      ...choice,
+      disk,
+      message,
+      choice,
+      disksWhenFree: hasSystem || patches ? [] : node ? current?.spec.disksWhenFree ?? [] : devices,
       disks,
       selectionHash: createHash("sha256").update(selection).digest("hex"),
     },

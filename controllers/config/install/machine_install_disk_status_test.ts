@@ -38,6 +38,10 @@ function choose(
     },
   });
   const plan = planMachineInstallDiskStatus(status, {
+    node: undefined,
+    current: undefined,
+    installation: undefined,
+    applied: undefined,
     config: wanted && fakeResource(MachineInstallDiskConfig, ID, wanted),
     patches: fakeResource(ClusterMachineConfigPatch, ID, { patches }),
   });
@@ -290,4 +294,35 @@ Deno.test("planMachineInstallDiskStatus() takes no disk with data or unknown con
   strictEqual(choose([{ ...HDD, content: system }, usb, CD]).disk, "/dev/sda");
   const { disk, message } = choose([{ ...HDD, content: ceph }, usb]);
   deepStrictEqual([disk, message?.includes("/dev/sda (100 GB, Ceph bluestore)")], ["", true]);
+});
+
+Deno.test("planMachineInstallDiskStatus() leaves the disks that the configuration uses for data", () => {
+  const document = (kind: string, rest: string) =>
+    `{apiVersion: v1alpha1, kind: ${kind}, name: data, ${rest}}`;
+  const volume = (match: string, more = "") =>
+    document("UserVolumeConfig", `provisioning: {diskSelector: {match: '${match}'}}${more}`);
+  const small = volume("disk.size < 200u * GB");
+  const mounted = (path: string) => `machine: {disks: [{device: ${path}}]}`;
+  const cases: [string[], string][] = [
+    [[mounted("/dev/sda")], NVME.devPath],
+    [[mounted("/dev/sda"), mounted("/dev/disk/by-id/nvme-a")], ""],
+    [[mounted("/dev/sda"), "machine: {disks: {$patch: delete}}"], HDD.devPath],
+    [[small], NVME.devPath],
+    [[small, document("UserVolumeConfig", "filesystem: {type: xfs}")], NVME.devPath],
+    [[small, document("UserVolumeConfig", "$patch: delete")], HDD.devPath],
+    [[small, volume("system_disk")], HDD.devPath],
+    [[volume("!system_disk", ", volumeType: disk")], HDD.devPath],
+    [[volume("true")], HDD.devPath],
+    [[volume("true", ", volumeType: disk")], ""],
+    [
+      [document(
+        "LVMVolumeGroupConfig",
+        "provisioning: {volumeSelector: {match: volume.size < 200u * GB}}",
+      )],
+      NVME.devPath,
+    ],
+  ];
+  for (const [patches, disk] of cases) {
+    strictEqual(choose([HDD, NVME], undefined, patches).disk, disk, patches.join());
+  }
 });

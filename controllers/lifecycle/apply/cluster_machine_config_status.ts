@@ -63,14 +63,13 @@ import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./app
 import type { ApplyFacts } from "./apply_steps.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isSameConfig } from "../../config/config_text.ts";
-import { DISK_SELECTION_INPUTS } from "../../config/install/install_disk_selection.ts";
 import {
   createInstallCheck,
   type ImagePorts,
   INSTALL_RISK_SOURCES,
 } from "../../safety/risk/image_change.ts";
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../install/encryption_gate.ts";
-import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
+import { type GateFacts, planInstalled } from "../install/installation_gate.ts";
 import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
 import {
   createHealthGate,
@@ -101,6 +100,12 @@ import {
 } from "../../safety/disruption/final_check.ts";
 import { applyInTryMode, isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
 import { apply, type ApplyPort, tryConfig } from "./apply_calls.ts";
+import {
+  createDiskCheck,
+  findDiskHold,
+  INSTALL_DISK_SOURCES,
+} from "../install/install_disk_check.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -126,7 +131,7 @@ const INPUTS = {
   cluster: derived({ found: parent(Cluster, LABEL_CLUSTER) }, ({ found }) => found?.metadata),
   installation: one(MachineInstallation),
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
-  requested: quiet(group(DISK_SELECTION_INPUTS)),
+  installDisk: INSTALL_DISK_SOURCES,
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,
   summary: quiet(one(ClusterMachineStatus)),
@@ -185,7 +190,9 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       isBroken: options.inputs.summary !== undefined &&
         storedCondition(options.inputs.summary.spec, ports.clock.nowMs()) === "broken",
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
-      imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
+      checkDisk: createDiskCheck(ports.talos, machine, reader),
+      installHold: await findDiskHold(machine, options.inputs.live, reader) ??
+        await checkImage(machine, options.inputs.live, reader, options.signal),
       etcdJoinWait: await findEtcdJoinWait(machine, options.inputs, reader, ports.clock.nowMs()),
       encryptionRisk: await findEncryptionRisk(machine, options.inputs, {
         reader,
@@ -211,7 +218,9 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         case "trial":
           return await applyInTryMode(ports.talos, action, signal);
         case "apply":
-          await confirmDisk(ports.talos, action, facts, signal);
+          if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE && facts.config?.spec.installDisk) {
+            await facts.checkDisk(action.target, facts.config.spec.installDisk, signal);
+          }
           return await apply(ports.talos, action, facts, signal);
         default:
           return await leaveCluster(

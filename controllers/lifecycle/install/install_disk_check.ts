@@ -1,50 +1,81 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Verifies the install disk against the machine's current disks just before it is overwritten.
+ * Holds a member's installation until its disk is chosen and may be overwritten, and checks both
+ * again on the machine's present disks right before the call.
  *
  * @module
  */
 
-import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { group, one, quiet, type ReaderOf, readInputs, unread } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { blockDevice } from "../../machines/inventory/inventory.ts";
-import { checkDisks, chooseInstallDisk } from "./install_disk.ts";
-import { chosenBy, type DiskSelections } from "./install_disk_selection.ts";
+import {
+  DISK_CHOICE_INPUTS,
+  resolveInstallDisk,
+} from "../../config/install/install_disk_choice.ts";
+import { readInstallableDisks } from "../../config/install/present_disks.ts";
+import { installDiskRisks, OVERWRITE_POLICY } from "../../safety/risk/install_disk.ts";
+import { ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import type { LiveStatus } from "../../shared/live_status.ts";
 
-/**
- * Repeats the disk selection, because device names can change at boot and users can change the
- * selection.
- *
- * @throws CodedError `unavailable` when the result is another disk.
- */
-export async function confirmInstallDisk(
+const INPUTS = {
+  chosen: quiet(group(DISK_CHOICE_INPUTS)),
+  status: one(MachineInstallDiskStatus),
+  policy: OVERWRITE_POLICY,
+  acceptance: ACCEPTANCE,
+};
+
+/** The types that both checks read. */
+export const INSTALL_DISK_SOURCES = unread(group(INPUTS));
+
+/** Why a machine in maintenance mode must not be installed yet, according to the state. */
+export async function findDiskHold(
+  machine: Resource<typeof ClusterMachine>,
+  live: Pick<LiveStatus, "stage"> | undefined,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<Reason | undefined> {
+  if (live?.stage !== Stage.MACHINE_STAGE_MAINTENANCE) return undefined;
+  const { status, policy, acceptance } = await readInputs(INPUTS, machine, reader);
+  if (status === undefined) return undefined;
+  const { disk, disks, message, choice, disksWhenFree } = status.spec;
+  if (disksWhenFree.length > 0) {
+    return ClusterReason.WaitingForDependency("the machine's install disk");
+  }
+  if (!(LABEL_CLUSTER in status.metadata.labels) || disks.length === 0) return undefined;
+  if (disk === "") return ConfigReason.NoInstallDisk(message);
+  return findRiskHold(installDiskRisks(machine.metadata.id, choice, policy), acceptance);
+}
+
+/** Throws CodedError `unavailable` unless the path is that of the chosen disk, and no risk holds it. */
+export type DiskCheck = (target: TalosTarget, path: string, signal: AbortSignal) => Promise<void>;
+
+/** Creates the check that precedes every call that installs a member. */
+export function createDiskCheck(
   talos: Pick<TalosApi, "readDisks">,
-  target: TalosTarget,
-  requested: DiskSelections,
-  disk: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const disks = await talos.readDisks(target, { signal, withPartitions: true });
-  // The selection does not matter if Talos is already installed.
-  if (disks.some(({ isSystemDisk }) => isSystemDisk)) return;
-  const devices = disks.map(({ name, spec, content }) =>
-    create(MachineStatusSpec_HardwareStatus_BlockDeviceSchema, {
-      ...blockDevice(name, spec),
-      content,
-    })
-  );
-  const chosen = chosenBy(requested);
-  const choice = "conflict" in chosen
-    ? { disk: "", message: chosen.conflict }
-    : chooseInstallDisk(checkDisks(devices), chosen.wanted);
-  if (choice.disk === disk) return;
-  throw new CodedError(
-    "unavailable",
-    `Cannot install on "${disk}": the disk selection has changed to ` +
-      (choice.disk === "" ? `none, because ${choice.message}` : `"${choice.disk}"`),
-  );
+  machine: Resource<typeof ClusterMachine>,
+  reader: ReaderOf<typeof INPUTS>,
+): DiskCheck {
+  return async (target, path, signal) => {
+    const devices = await readInstallableDisks(talos, target, signal);
+    if (devices === undefined) return;
+    const { chosen, policy, acceptance } = await readInputs(INPUTS, machine, reader);
+    const { disk, message, choice } = resolveInstallDisk(devices, chosen);
+    const problem = disk !== path
+      ? message || `the install disk is "${disk}" now`
+      : choice === undefined
+      ? "the machine's config patches are not collected yet"
+      : findRiskHold(installDiskRisks(machine.metadata.id, choice, policy), acceptance)?.message;
+    if (problem === undefined) return;
+    throw new CodedError("unavailable", `Cannot install on "${path}": ${problem}`);
+  };
 }

@@ -17,17 +17,9 @@ import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { MachineInstallation } from "../../../resources/machine/installation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import type { TalosApi } from "../../../talos/api.ts";
 import { RECHECK_MS } from "../../safety/risk/image_change.ts";
 import { isTooOld } from "../upgrade/fitness.ts";
-import {
-  type ApplyAction,
-  type ConfigAction,
-  type ConfigStatusFacts,
-  kept,
-} from "../config_facts.ts";
-import { confirmInstallDisk } from "../../config/install/install_disk_check.ts";
-import type { DiskSelections } from "../../config/install/install_disk_selection.ts";
+import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import {
   installationFailure,
   needsInstallCall,
@@ -39,30 +31,12 @@ import {
 export interface GateFacts extends ConfigStatusFacts {
   readonly installation: Resource<typeof MachineInstallation> | undefined;
   readonly contract?: Found<typeof ClusterConfigVersion>;
-  /** The install disk that users selected. */
-  readonly requested: DiskSelections;
   /** Set if the machine must not get a configuration that encrypts its disks. */
   readonly encryptionRisk?: Reason | undefined;
-  /** Set if the installer image has a risk that holds the installation back. */
-  readonly imageHold?: Reason | undefined;
+  /** Set if the install disk or the installer image holds the installation back. */
+  readonly installHold?: Reason | undefined;
   /** Set for a new control plane while another one is joining etcd. */
   readonly etcdJoinWait?: Reason | undefined;
-}
-
-/**
- * Verifies the install disk before applying a configuration that starts an installation.
- *
- * @throws CodedError `unavailable` if the disk in the configuration is no longer the selected disk.
- */
-export async function confirmDisk(
-  talos: Pick<TalosApi, "readDisks">,
-  { target }: Pick<ApplyAction, "target">,
-  { stage, config, requested }: GateFacts,
-  signal: AbortSignal,
-): Promise<void> {
-  const disk = config?.spec.installDisk ?? "";
-  if (stage !== Stage.MACHINE_STAGE_MAINTENANCE || disk === "") return;
-  await confirmInstallDisk(talos, target, requested, disk, signal);
 }
 
 type ConfigPlan = Plan<typeof ClusterMachineConfigStatus, ConfigAction>;
@@ -84,8 +58,8 @@ export function planInstalled<F extends GateFacts>(
   const pause = (reason: Reason) =>
     current === undefined ? wait(reason) : { ...kept(machine, current), waiting: reason };
   const isAppliedNow = current?.spec.appliedInBoot === boot;
-  if (facts.imageHold !== undefined && !isAppliedNow && !installation?.spec.systemDisk) {
-    return { ...pause(facts.imageHold), retryAfterMs: RECHECK_MS };
+  if (facts.installHold !== undefined && !isAppliedNow && !installation?.spec.systemDisk) {
+    return { ...pause(facts.installHold), retryAfterMs: RECHECK_MS };
   }
   const hasLostDisk = wasConfigured(current) && Boolean(installation?.spec.systemDisk);
   const needsSystem = needsInstallCall(facts.status, facts.contract?.spec.version ?? "") &&

@@ -38,7 +38,6 @@ function decide(
     removal: undefined,
     target: undefined,
     installation: installation && fakeResource(MachineInstallation, ID, installation),
-    requested: { config: undefined, patches: undefined },
   };
   const plan = planInstalled(fakeResource(ClusterMachine, ID, {}), facts, (_machine, seen) => ({
     kind: "wait",

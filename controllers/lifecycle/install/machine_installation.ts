@@ -12,7 +12,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { derived, group, one, outside, parent, readInputs } from "../../../lib/cosi/inputs.ts";
+import { derived, one, outside, parent, readInputs } from "../../../lib/cosi/inputs.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
@@ -37,11 +37,10 @@ import { CLUSTER_LOCK } from "../../safety/rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
-import { confirmInstallDisk } from "../../config/install/install_disk_check.ts";
-import { DISK_SELECTION_INPUTS } from "../../config/install/install_disk_selection.ts";
 import { imageOfMachine, type InstallImageSource } from "../../config/install/install_image.ts";
 import { afterFailure, planMachineInstallation } from "../../config/install/installation_plan.ts";
 import { clear } from "../../safety/disruption/guards.ts";
+import { createDiskCheck, findDiskHold, INSTALL_DISK_SOURCES } from "./install_disk_check.ts";
 
 /** The Talos calls of an installation. */
 export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
@@ -66,8 +65,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
     ),
     told: one(ClusterMachineConfigStatus),
     disk: one(MachineInstallDiskStatus),
-    /** For the final check of the disk before the installation. */
-    requested: group(DISK_SELECTION_INPUTS),
+    diskCheck: INSTALL_DISK_SOURCES,
     image: derived(
       {
         genOptions: one(MachineConfigGenOption),
@@ -103,7 +101,9 @@ export function machineInstallationController(
     concurrency: CONCURRENCY,
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => ({
-      imageHold: await checkImage(machine, inputs.live, reader, signal),
+      checkDisk: createDiskCheck(talos, machine, reader),
+      installHold: await findDiskHold(machine, inputs.live, reader) ??
+        await checkImage(machine, inputs.live, reader, signal),
       readLock: () => readInputs({ lock: CLUSTER_LOCK }, machine, reader),
     }),
     plan: planMachineInstallation,
@@ -111,13 +111,14 @@ export function machineInstallationController(
       const { target } = action;
       const cleared = async () => clear(target, { operation: "install" }, await facts.readLock());
       if (action.kind === "reboot") return await talos.reboot(await cleared(), { signal });
-      await confirmInstallDisk(talos, target, facts.requested, action.disk, signal);
+      const checkDisk = () => facts.checkDisk(target, action.disk, signal);
+      await checkDisk();
       const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
       const failed = (words: string) =>
         afterFailure(failures, redactParameters(words), clock.nowMs());
       const permitted = await cleared();
       try {
-        const result = await talos.install(permitted, action, { signal });
+        const result = await talos.install(permitted, { ...action, checkDisk }, { signal });
         if (result.kind === "installed") {
           return { installed: true, systemDisk: action.disk, error: "" };
         }

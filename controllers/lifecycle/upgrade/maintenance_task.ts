@@ -50,6 +50,7 @@ import { TARGET } from "../../shared/talos_target.ts";
 import { planMaintenanceTask, type Progress } from "./maintenance_task_plan.ts";
 import { clear } from "../../safety/disruption/guards.ts";
 import type { ClearedTarget } from "../../../talos/target.ts";
+import { readInstallableDisks, requireSameDisk } from "../../config/install/present_disks.ts";
 
 interface Ports {
   readonly talos: Pick<TalosApi, "install" | "readDisks" | "replaceSystem" | "bootNewSystem">;
@@ -166,14 +167,18 @@ async function prepare(
 
 async function install(
   { talos }: Ports,
-  { disk }: Task,
+  { disk, installDisk }: Task,
   target: ClearedTarget,
   { current, status, nodeToken = "" }: Facts,
   signal: AbortSignal,
 ): Promise<Progress> {
   const image = current?.spec.image ?? "";
   if (disk !== "") {
-    const what = { image, disk, nodeToken: new Secret(nodeToken) };
+    const checkDisk = async (): Promise<void> => {
+      const devices = await readInstallableDisks(talos, target, signal);
+      if (installDisk && devices) requireSameDisk(installDisk, devices);
+    };
+    const what = { image, disk, checkDisk, nodeToken: new Secret(nodeToken) };
     const result = await talos.install(target, what, { signal });
     if (result.kind === "installed") {
       return { step: Step.REBOOT, error: "", installedInBoot: target.boot };

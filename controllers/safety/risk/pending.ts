@@ -16,6 +16,7 @@ import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import { pendingPruningRisks } from "./pruning.ts";
 import type { LocatedRisk } from "./risk.ts";
+import { PENDING_DISK_RISKS } from "./install_disk.ts";
 
 /** What the checks need besides the state. */
 export interface PendingPorts {
@@ -32,6 +33,7 @@ export function pendingRisks(
 ): Readonly<Record<string, Input<ResourceType, readonly LocatedRisk[]>>> {
   return {
     config: PENDING_CONFIG_RISKS,
+    disks: PENDING_DISK_RISKS,
     taints: PENDING_TAINTS,
     images: PENDING_IMAGE_RISKS,
     downgrades: PENDING_DOWNGRADES,

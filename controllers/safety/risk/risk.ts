@@ -39,6 +39,8 @@ export interface Risk {
   readonly isCertain: boolean;
   /** It waits for an acknowledgement also on a server that otherwise only warns. */
   readonly isStrict?: boolean;
+  /** It only warns, also on a server that otherwise requires acknowledgements. */
+  readonly isAccepted?: boolean;
   /** An Operator cannot acknowledge it. */
   readonly needsAdmin?: boolean;
   /**
@@ -89,9 +91,14 @@ export const CLUSTER_ACCEPTANCE = derived(
   ({ found, policy }, { metadata }) => acceptanceOf(metadata.id, found, policy),
 );
 
-function verdictOf({ isCertain, isStrict }: Risk, id: string, acceptance: Acceptance): RiskVerdict {
+function verdictOf(
+  { isCertain, isStrict, isAccepted }: Risk,
+  id: string,
+  acceptance: Acceptance,
+): RiskVerdict {
   if (isCertain) return RiskVerdict.REFUSED;
   if (acceptance.acknowledged.includes(id)) return RiskVerdict.ACKNOWLEDGED;
+  if (isAccepted) return RiskVerdict.WARNING;
   return isStrict || acceptance.requiresAcknowledgement
     ? RiskVerdict.UNACKNOWLEDGED
     : RiskVerdict.WARNING;

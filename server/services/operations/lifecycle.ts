@@ -44,6 +44,9 @@ import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { isMember } from "../../join/registered_machine.ts";
 import { readerOf } from "../../view/preview/context.ts";
 import { type Operation, refusal } from "./operation.ts";
+import { describeDisk, identifyDisks, pathOfName } from "../../../resources/machine/disks.ts";
+import { DiskContent_Kind as Kind, type InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 
 /** The caller's request. The disk is absent for an upgrade. */
 export interface LifecycleRequest {
@@ -105,7 +108,7 @@ function chooseVersion(operation: Operation, text: string, running: string) {
   throw invalid(operation, `version ${shown} is not offered; available versions: ${known}`);
 }
 
-function chooseDisk(operation: Operation, text: string, status: Status): string {
+function chooseDisk(operation: Operation, text: string, status: Status): InstallDisk {
   if (talosMinor(status.spec.talosVersion) < FIRST_WITH_INSTALL_CALL) {
     const why = `this needs Talos 1.13 or later, and it runs ${status.spec.talosVersion}`;
     throw refusal(operation, `${why}; boot newer media, or add it to a cluster`);
@@ -117,15 +120,21 @@ function chooseDisk(operation: Operation, text: string, status: Status): string 
   }
   const name = text.trim().slice(0, 256);
   if (name === "") throw invalid(operation, "name the disk to overwrite, such as /dev/sda");
-  const { disk, message } = chooseInstallDisk(
-    checkDisks(status.spec.hardware?.blockdevices ?? []),
-    {
-      disk: name.startsWith("/") ? name : `/dev/${name}`,
-      diskSelector: "",
-    },
+  const devices = status.spec.hardware?.blockdevices ?? [];
+  const disks = identifyDisks(devices);
+  // A client that has shown the disk to its user sends the disk's ID.
+  const wanted = disks.find(({ id }) => id === text)?.path ?? pathOfName(name);
+  const selected = chooseInstallDisk(checkDisks(devices), { disk: wanted, diskSelector: "" });
+  const disk = disks.find(({ path }) => path !== "" && path === selected.disk);
+  if (disk === undefined) throw invalid(operation, selected.message);
+  // Risks are acknowledged in a cluster, and this machine has none.
+  const policy = peekResource(operation.state, RiskPolicy, RISK_POLICY_ID)?.spec;
+  if (!policy?.confirmDiskOverwrite || disk.content && disk.content.kind !== Kind.DATA) return disk;
+  const wipe = sh`batuta ctl machine wipe ${operation.id} --disk ${disk.path}`;
+  throw refusal(
+    operation,
+    `it would erase ${describeDisk(disk)}; name another disk, or first run "${wipe}"`,
   );
-  if (disk === "") throw invalid(operation, message);
-  return disk;
 }
 
 /** Validates and stores the task, and returns the ID of the request. */
@@ -142,14 +151,17 @@ export function startTask(operation: Operation, asked: LifecycleRequest): Promis
     const { status, boot } = await readFreeMachine(operation);
     const running = status.spec.talosVersion.replace(/^v/, "");
     const image = chooseVersion(operation, asked.version, running);
-    const disk = asked.disk === undefined ? "" : chooseDisk(operation, asked.disk, status);
+    const installDisk = asked.disk === undefined
+      ? undefined
+      : chooseDisk(operation, asked.disk, status);
+    const disk = installDisk?.path ?? "";
     const schematic = status.spec.schematic?.fullId ?? "";
     const unfit = disk === ""
       ? whyUnfit({ ...image, schematic }, { talos: running, schematic }, status, "")
       : whyNoTalosStep(running, image.talos);
     if (unfit !== undefined) throw refusal(operation, unfit);
     const deadline = timestampFromMs(clock.nowMs() + TASK_MS);
-    const spec = { ...image, disk, boot, deadline, request: crypto.randomUUID() };
+    const spec = { ...image, disk, installDisk, boot, deadline, request: crypto.randomUUID() };
     if (stored === undefined) await createResource(state, MaintenanceTask, id, { spec });
     else await replaceResource(state, MaintenanceTask, stored, { spec });
     const access = { full_method_name: call.path, machines: [id], version: image.version, disk };

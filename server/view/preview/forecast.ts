@@ -35,6 +35,7 @@ import { predictDisruptions } from "./disruptions.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
+import { predictInstallDisks } from "./install_disks.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -63,8 +64,11 @@ export async function forecast(
   >,
 ) {
   const pruning = await predictPruning(context, configs.patchText);
+  const membership = await predictMembershipEffects(context, configs);
+  const installs = await predictInstallDisks(context, configs, membership);
   const moves = [
-    ...await predictMembershipEffects(context, configs),
+    ...membership,
+    ...installs.effects,
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),
     ...predictAssignmentEffects(context),
@@ -90,13 +94,9 @@ export async function forecast(
     ...await predictDisruptions(context, all),
     ...predictDurations(all),
   );
-  const predicted = [
-    ...new Map(all.map((each) => [`${each.ref.id} ${each.text} ${each.machines ?? ""}`, each]))
-      .values(),
-  ]
-    .sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
+  const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
-  predictedRisks.push(...joining?.risks ?? [], ...pruning.risks);
+  predictedRisks.push(...joining?.risks ?? [], ...pruning.risks, ...installs.risks);
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
@@ -110,6 +110,7 @@ export async function forecast(
     complete: unseen.length === 0 && answered.length <= MAX_EFFECTS &&
       predicted.length <= MAX_LISTED,
     risks,
+    installDisks: installs.disks,
     problems: [
       ...refusedRisks,
       ...joining?.problems ?? [],
@@ -136,6 +137,13 @@ export async function forecast(
       ...listed(machines),
     })),
   };
+}
+
+function distinctByWeight(all: readonly Effect[]): Effect[] {
+  const byText = new Map(
+    all.map((each) => [`${each.ref.id} ${each.text} ${each.machines ?? ""}`, each]),
+  );
+  return [...byText.values()].sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
 }
 
 /** A risk from an earlier change does not refuse the write, but it holds the machines. */

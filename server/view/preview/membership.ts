@@ -72,6 +72,7 @@ import { predictMoves } from "./moves.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { describeDisk } from "../../../resources/machine/disks.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -219,7 +220,7 @@ async function resize({ after, nowMs }: PreviewContext, set: SetResource): Promi
 }
 
 async function arrivals(
-  { after, filteredView, pause }: PreviewContext,
+  { before, after, filteredView, pause }: PreviewContext,
   configs: Configs,
   { metadata }: SetResource,
   ids: readonly string[],
@@ -227,11 +228,14 @@ async function arrivals(
   const outcomes: { how: string; blocker: string }[] = [];
   for (const id of ids) {
     await pause();
-    const status = filteredView.look(refOf(MachineStatus, id));
-    if (typeof status === "string") {
+    // Whoever may add a free machine learns which disk that overwrites.
+    const ref = refOf(MachineStatus, id);
+    const isHidden = filteredView.look(ref) === "hidden";
+    const status = isHidden && before.peek(refOf(ClusterMachine, id)) ? undefined : after.peek(ref);
+    if (status === undefined) {
       outcomes.push({
         how: "installs Talos and reboots",
-        blocker: status === "missing" ? "not joined yet" : "",
+        blocker: isHidden ? "" : "not joined yet",
       });
       continue;
     }
@@ -241,17 +245,22 @@ async function arrivals(
     });
     await configs.collectPatches(after, id);
     await configs.chooseDisk(after, id);
-    const { disk = "", message = "" } = peekResource(after, MachineInstallDiskStatus, id)?.spec ??
-      {};
+    const { disk = "", message = "", choice } =
+      peekResource(after, MachineInstallDiskStatus, id)?.spec ??
+        {};
     const { labels } = status.metadata;
     // Without a host name, the address is what tells a person which machine this is.
     const spec = peekResource(after, MachineStatus, id)?.spec;
-    const address = spec && !spec.network?.hostname ? findMainAddress(spec) : undefined;
+    const address = spec && !isHidden && !spec.network?.hostname
+      ? findMainAddress(spec)
+      : undefined;
     const place = address === undefined || ids.length > MAX_ADDRESSES ? "" : ` at ${address}`;
     outcomes.push({
       how: LABEL_INSTALLED in labels
         ? "configures the existing Talos installation"
-        : `installs Talos, which overwrites ${disk || "a disk"}${place}, and reboots`,
+        : `installs Talos, which overwrites ${
+          choice?.disk ? describeDisk(choice.disk) : "a disk"
+        }${place}, and reboots`,
       blocker: !(LABEL_CONNECTED in labels)
         ? "not connected"
         : disk === ""

@@ -30,6 +30,7 @@ const NO_FORECAST: Forecast = {
   effects: [],
   actions: [],
   risks: [],
+  installDisks: {},
 };
 
 /** Describes the error of the change with the given index. */

@@ -20,6 +20,7 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { put, removal } from "../../core/preview/steps.ts";
 import { bytes } from "../../core/text/format.ts";
 import type { MachineProps } from "./machine_hooks.ts";
+import { describeContent } from "../../../resources/machine/disks.ts";
 
 /** Renders the disk table and the "Choose install disk" action. */
 export function MachineDisks({ machine: { metadata: { id }, spec } }: MachineProps) {
@@ -40,6 +41,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
           : install?.disks.find(({ devPath }) => devPath === linuxName)?.skipReason,
     },
     { title: "Size", width: 90, cell: (disk) => bytes(disk.size) },
+    { title: "Content", cell: (disk) => disk.systemDisk ? "Talos" : describeContent(disk.content) },
     {
       title: "Kind",
       isSpare: true,
@@ -51,9 +53,9 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
   const offered = disks.filter(({ linuxName }) =>
     install?.disks.find(({ devPath }) => devPath === linuxName)?.selectable ?? true
   )
-    .map(({ linuxName, size, model }) => ({
+    .map(({ linuxName, size, model, content }) => ({
       value: linuxName,
-      label: `${linuxName}, ${bytes(size)} ${model}`,
+      label: `${linuxName}, ${bytes(size)} ${model} (${describeContent(content)})`,
     }));
   const choose: Action = {
     label: "Choose install disk",

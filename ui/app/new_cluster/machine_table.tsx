@@ -27,6 +27,7 @@ import {
   withMachine,
   withMembers,
 } from "./cluster_draft.ts";
+import { describeContent } from "../../../resources/machine/disks.ts";
 
 interface RowProps extends DraftProps {
   readonly row: MachineRow;
@@ -80,7 +81,9 @@ function DiskChoice({ draft, onChange, row }: RowProps) {
   const machine = useCall((api) => api.find(MachineStatus, row.id), [row.id]).value?.spec;
   const describe = (path: string): string => {
     const device = machine?.hardware?.blockdevices.find(({ linuxName }) => linuxName === path);
-    return device ? `${path}, ${bytes(device.size)} ${device.model}` : path;
+    if (device === undefined) return path;
+    const content = device.systemDisk ? "Talos" : describeContent(device.content);
+    return `${path}, ${bytes(device.size)} ${device.model} (${content})`;
   };
   const { disk = "", diskSelector } = draft.machines.find(({ name }) => name === row.id)?.install ??
     {};

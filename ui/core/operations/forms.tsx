@@ -24,6 +24,7 @@ import type { Proposal } from "../preview/proposal.ts";
 import { bytes } from "../text/format.ts";
 import { planCalls } from "./call_plan.ts";
 import { parseLabels, planJoin, planLabels } from "./write_plans.ts";
+import { describeContent } from "../../../resources/machine/disks.ts";
 
 interface FormProps {
   rows: readonly MachineRow[];
@@ -177,12 +178,13 @@ export function DisksForm({ rows, onPlan }: FormProps) {
           onSubmit={() => onPlan((api) => planCalls(api, "Wipe disks", rows, { disks }))}
         >
           {spec.hardware?.blockdevices.filter((disk) => !disk.readonly).map((
-            { linuxName, size, model, systemDisk },
+            { linuxName, size, model, systemDisk, content },
           ) => (
             <Checkbox
               key={linuxName}
               label={linuxName}
-              hint={[bytes(size), model, systemDisk && "system disk"].filter(Boolean).join(" · ")}
+              hint={[bytes(size), model, systemDisk ? "system disk" : describeContent(content)]
+                .filter(Boolean).join(" · ")}
               {...tick(linuxName)}
             />
           ))}

@@ -24,6 +24,7 @@ import type { Api } from "../connection/api.ts";
 import { contentOf, findSecretPlaceholders, toWire } from "./documents.ts";
 import type { Plan } from "./proposal.ts";
 import { creation, isWrite, titleOf, type Write } from "./steps.ts";
+import type { InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
 
 /** A write to a resource that another user has changed since it was read. */
 export interface WriteConflict {
@@ -40,6 +41,8 @@ export interface PreviewResult {
   readonly actions: readonly Action[];
   /** Without the refused ones that are among the problems. */
   readonly risks: readonly Risk[];
+  /** By machine. */
+  readonly installDisks?: Readonly<Record<string, InstallDisk>>;
   readonly isComplete: boolean;
 }
 
@@ -93,12 +96,21 @@ export async function computePreview(api: Api, plan: Plan): Promise<PreviewResul
     } // Compare contents, because a finalizer change also increases the version.
     else if (contentOf(theirs) !== contentOf(before)) clashes.push({ write, theirs });
   }
-  const { effects, actions, complete: isComplete } = reply;
+  const { effects, actions, installDisks, complete: isComplete } = reply;
   const risks = [
     ...new Map([...plan.risks ?? [], ...reply.risks].map((risk) => [risk.id, risk])).values(),
   ]
     .filter(({ verdict, isExisting }) => isExisting || verdict !== RiskVerdict.REFUSED);
-  return { plan, problems: [...new Set(problems)], clashes, effects, actions, risks, isComplete };
+  return {
+    plan,
+    problems: [...new Set(problems)],
+    clashes,
+    effects,
+    actions,
+    risks,
+    installDisks,
+    isComplete,
+  };
 }
 
 /**
@@ -156,6 +168,9 @@ export function isSamePreview(shown: PreviewResult, fresh: PreviewResult): boole
       one.plan.command,
       one.problems,
       unacknowledgedOf(one).map(({ id }) => id),
+      Object.entries(one.installDisks ?? {}).map((
+        [machine, { id, content }],
+      ) => [machine, id, content]),
       weightOf(one),
       isComplete && one.effects.map(({ count, diff }) => [count, diff]),
       isComplete &&
