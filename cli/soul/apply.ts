@@ -9,7 +9,6 @@
 
 import { findingsOf } from "../../soulstack/destiny/finding.ts";
 import type { Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
-import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import { Run, type RunAction, validateRunSpec } from "../../soulstack/destiny/plan/run.ts";
 import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
@@ -17,8 +16,9 @@ import { usageError } from "../usage.ts";
 import { Agent } from "./agent.ts";
 import { drive, EXIT, watchInterrupts } from "./drive.ts";
 import { batchesOf } from "./host_options.ts";
-import { HostRecords } from "./host_records.ts";
+import { HostRecords, privateFolderOf } from "./host_records.ts";
 import { readSecrets } from "./input_values.ts";
+import { type JournalFile, openJournal } from "./journal_file.ts";
 import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_order.ts";
 import { Progress } from "./progress.ts";
 import { type Connected, connectHosts } from "./remote_hosts.ts";
@@ -52,7 +52,7 @@ export async function apply(
   const targets = local ? [] : readTargets(options);
   if (options.listHosts) return listHosts(targets, progress);
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
-  let [run, hosts, signal, records]: [Run?, Connected?, AbortSignal?, HostRecords?] = [];
+  let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
   try {
     const order = {
       ...readRunSpec(path, scenario, options, progress),
@@ -64,20 +64,25 @@ export async function apply(
     // Invalid input is reported before any host is contacted.
     if (!local) validateRunSpec({ ...order, hosts: [] }, true);
     signal = watchInterrupts();
-    records = new HostRecords(order.what, targets, options.state);
-    const session = {
-      progress,
-      signal,
-      cleanup,
-      records: "service" in order.what ? records : undefined,
-    };
-    hosts = local
-      ? describeLocal(await local, options)
-      : await connectHosts(targets, options, session);
+    const { what } = order;
+    hosts = local && describeLocal(await local, options);
+    const { file, entries } = await openJournal({
+      ...{ what, isDry, signal, cleanup, stateFile: options.state },
+      privateFolder: privateFolderOf(what),
+      sids: hosts ? [...hosts.agents.keys()] : targets.map(({ name }) => name),
+      note: (message) => progress.note(message),
+    });
+    journal = file;
+    const records = "service" in what ? new HostRecords(what, targets, options.state) : undefined;
+    hosts ??= await connectHosts(targets, options, { progress, signal, cleanup, records });
     if (hosts.refusal !== undefined) return hosts.refusal;
-    const pending = records.readPending([KEEPER, ...hosts.agents.keys()]);
     run = new Run(
-      { ...order, ...spreadOf(order.what, hosts, options), pending },
+      {
+        ...order,
+        ...spreadOf(what, hosts, options),
+        journal: entries,
+        closes: options.closeEntries,
+      },
       (report) => progress.task(report),
     );
     checkLocal(run.plan);
@@ -91,9 +96,36 @@ export async function apply(
     return EXIT.refused;
   }
   progress.note(titleOf(run.plan));
-  const end = await drive(run, hosts.reach, records, progress, signal);
+  const end = await withJournalNote(
+    journal,
+    options,
+    progress,
+    drive(run, hosts.reach, journal, progress, signal),
+  );
   if (end.kind === "commit") saveState(run.plan, end, hosts, options, progress);
   return conclude(end, options, progress);
+}
+
+/** Says where a run has left open work, also when a second Ctrl-C ends the process. */
+async function withJournalNote(
+  journal: JournalFile,
+  { state }: ApplyOptions,
+  progress: Progress,
+  end: Promise<RunAction>,
+): Promise<RunAction> {
+  const note = () => {
+    const lines = progress.options.isDry ? [] : journal.describe();
+    for (const line of lines) progress.note(line);
+    if (lines.length === 0 || state !== undefined) return;
+    progress.note("Other users and machines do not see this work: repeat the run here");
+  };
+  addEventListener("unload", note);
+  try {
+    return await end;
+  } finally {
+    removeEventListener("unload", note);
+    note();
+  }
 }
 
 function titleOf({ what, sids, isDry }: Plan): string {
@@ -166,6 +198,7 @@ function conclude(end: RunAction, { check }: ApplyOptions, progress: Progress): 
   }
   const isSuccess = end.kind === "commit" && progress.countHosts("failed") === 0;
   progress.summary(isSuccess);
+  if (end.kind === "lock" && end.journal === "refused") return EXIT.refused;
   if (!isSuccess) return EXIT.failed;
   if (check && progress.counts.changed > 0) return EXIT.differs;
   return check && progress.counts.unknown > 0 ? EXIT.unknown : EXIT.done;

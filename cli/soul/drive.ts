@@ -3,12 +3,13 @@
 /** Executes a run on connected agents, and cancels it on a signal. @module */
 
 import { systemClock } from "../../lib/base/clock.ts";
+import { nextTick } from "../../lib/base/tick.ts";
 import type { TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
 import type { HostRequest } from "../../soulstack/destiny/plan/host_progress.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import type { Run, RunAction } from "../../soulstack/destiny/plan/run.ts";
 import type { Agent } from "./agent.ts";
-import type { HostRecords } from "./host_records.ts";
+import type { JournalFile } from "./journal_file.ts";
 import type { Progress } from "./progress.ts";
 
 export const EXIT = {
@@ -19,6 +20,9 @@ export const EXIT = {
   unknown: 4,
   unreachable: 5,
 } as const;
+
+/** How long a finished entry may stay in the stored journal. */
+const FLUSH_MS = 250;
 
 /** Returns a signal that the first Ctrl-C aborts. The second exits at once. */
 export function watchInterrupts(): AbortSignal {
@@ -33,7 +37,7 @@ export function watchInterrupts(): AbortSignal {
 export async function drive(
   run: Run,
   reach: (sid: string) => Promise<Agent | string>,
-  records: HostRecords,
+  journal: JournalFile,
   progress: Progress,
   signal: AbortSignal,
 ): Promise<RunAction> {
@@ -54,15 +58,39 @@ export async function drive(
     if (typeof agent === "string") run.finish(sid, passage, agent, false);
     else run.finish(sid, passage, await agent.apply(request, signal, onEvent));
   };
+  return await sendAll(run, journal, send);
+}
+
+/** Stores new work before its requests leave, with one write for all hosts that are ready. */
+async function sendAll(
+  run: Run,
+  journal: JournalFile,
+  send: (request: HostRequest) => Promise<void>,
+): Promise<RunAction> {
   let reply = Promise.withResolvers<void>();
+  let [flushAtMs, failure]: [number, unknown?] = [performance.now() + FLUSH_MS];
+  const timer = setInterval(() => reply.resolve(), FLUSH_MS);
+  using _timer = { [Symbol.dispose]: () => clearInterval(timer) };
+  const ready: HostRequest[] = [];
   while (true) {
+    if (failure !== undefined) throw failure;
     const move = run.next();
-    records.storePending(run.takePending());
+    journal.update(run.takeJournal());
     if (move.kind === "request") {
-      send(move.request).then(() => reply.resolve(), (error) => reply.reject(error));
-    } else if (move.kind === "wait") {
+      ready.push(move.request);
+      if (journal.hasNewWork) continue;
+    } else if (move.kind !== "wait" || ready.length > 0 || performance.now() >= flushAtMs) {
+      journal.flush();
+      flushAtMs = performance.now() + FLUSH_MS;
+    }
+    for (const request of ready.splice(0)) {
+      send(request).catch((error) => failure ??= error).then(() => reply.resolve());
+    }
+    if (move.kind === "wait") {
       await reply.promise;
+      // Replies that arrive together share a write.
+      if (run.plan.sids.length > 1) await nextTick();
       reply = Promise.withResolvers();
-    } else return move;
+    } else if (move.kind !== "request") return move;
   }
 }

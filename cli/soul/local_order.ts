@@ -26,6 +26,7 @@ import { findState } from "./state_file.ts";
 export interface ApplyOptions extends HostOptions {
   readonly tags?: readonly string[];
   readonly skipTags?: readonly string[];
+  readonly closeEntries?: readonly string[];
   readonly input?: readonly string[];
   readonly inputFile?: readonly string[];
   readonly secrets?: string;
@@ -115,9 +116,11 @@ function operationOf(
   const { state: file, upgrade = false } = options;
   const stored = file === undefined ? undefined : findState(file, service, upgrade);
   if (upgrade && file === undefined) throw usageError("--upgrade needs --state");
-  if (file !== undefined && stored === undefined && !scenario.creates) {
+  if (file !== undefined && stored?.state === undefined && !scenario.creates) {
     throw usageError(
-      `The state file "${file}" does not exist yet: first apply a scenario with "create: true"`,
+      `The state file "${file}" ${
+        stored ? "has no state" : "does not exist"
+      } yet: first apply a scenario with "create: true"`,
     );
   }
   const name = options.name ?? stored?.name ?? service.name;

@@ -6,12 +6,14 @@
  * @module
  */
 
+import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { isMap, type ValueMap } from "../../lib/lang/template/values.ts";
+import type { Operation } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
-import { toJson } from "../../soulstack/destiny/value.ts";
+import { mapOf, toJson } from "../../soulstack/destiny/value.ts";
 import { followLinks, replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
 import { findEntry } from "./folders.ts";
@@ -35,12 +37,15 @@ export function lockState(path: string): Disposable {
   );
 }
 
-/** Reads the stored incarnation and migrates its state to the service's schema version. */
+/**
+ * Reads the stored incarnation and migrates its state to the service's schema version. Until a run
+ * has succeeded, the file has only a journal.
+ */
 export function findState(
   path: string,
   service: ServiceDefinition,
   mayUpgrade: boolean,
-): { name: string; state: ValueMap } | undefined {
+): { name: string; state?: ValueMap } | undefined {
   if (findEntry(path) === undefined) return undefined;
   const node = readMapFile(path);
   const [owner, name, version, state = null] = [
@@ -49,6 +54,11 @@ export function findState(
     "state_schema_version",
     "state",
   ].map((key) => node?.get(key)?.value);
+  if (
+    owner === service.name && typeof name === "string" && !version && !state && node?.get("journal")
+  ) {
+    return { name };
+  }
   if (
     owner !== service.name || typeof name !== "string" || typeof version !== "bigint" ||
     version < 1 || !isMap(state)
@@ -79,12 +89,32 @@ export function writeState(
   incarnation: string,
   state: ValueMap,
 ): void {
-  const stored = {
+  writeDocument(path, {
     service: service.name,
     incarnation,
     state_schema_version: service.stateVersion,
     state: toJson(state),
+  });
+}
+
+/** Returns the journal in a state file, and a function that replaces it and keeps the state. */
+export function openStateJournal(
+  path: string,
+  { service, incarnation }: Operation,
+): { journal: unknown; write: (entries: readonly object[]) => void } {
+  const { journal = [], ...rest } = mapOf(findEntry(path) && readMapFile(path)?.value);
+  const kept = toJson({ service: service.name, incarnation: incarnation.name, ...rest }) as object;
+  return {
+    journal: toJson(journal),
+    write(entries) {
+      if (entries.length > 0) writeDocument(path, { ...kept, journal: entries });
+      else if ("state" in kept) writeDocument(path, kept);
+      else rmSync(followLinks(path), { force: true });
+    },
   };
+}
+
+function writeDocument(path: string, stored: object): void {
   // The file is read by the YAML parser, which rejects an unescaped DEL character.
   replacePrivateFile(
     path,

@@ -29,6 +29,10 @@ const RUN_OPTIONS = [
   ...TAG_OPTIONS,
   SKIP_OFFLINE,
   ...BATCH_OPTIONS,
+  listOption(
+    "--close-entries <ids>",
+    'first close these journal entries without their work: IDs, hosts or "all"',
+  ),
 ];
 const REUSE_INPUT = option(
   "--reuse-input",

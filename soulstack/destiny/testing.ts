@@ -22,7 +22,7 @@ import type { CommandOutput } from "./plan/command_output.ts";
 import type { HostRequest } from "./plan/host_progress.ts";
 import type { Member, RunSpec } from "./plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "./plan/run.ts";
-import type { PendingTasks } from "./plan/pending.ts";
+import type { OpenEntries } from "./plan/journal_entry.ts";
 import { Secrets } from "./secrets.ts";
 import { fieldOf } from "./value.ts";
 
@@ -136,8 +136,8 @@ export interface Played {
   /** `host:task,task` for each request, and `|` wherever all earlier requests had been answered. */
   readonly trace: string;
   readonly statuses: string;
-  /** The pending tasks at the end, for the next run. */
-  readonly pending: PendingTasks;
+  /** The open entries at the end, for the next run. */
+  readonly journal: OpenEntries;
   readonly params: (JsonObject | undefined)[];
 }
 
@@ -168,7 +168,7 @@ export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played
   const params = requests.flatMap(({ tasks }) => tasks.map((task) => task.params));
   return {
     end: move,
-    pending: new Map([...order.pending ?? [], ...run.takePending()]),
+    journal: new Map([...order.journal ?? [], ...run.takeJournal()]),
     requests,
     reports,
     outputs,

@@ -34,7 +34,7 @@ async function readCounts({ sql }: Backends): Promise<ReadonlyMap<string, number
     select 'agents ' || case when status in ('connected', 'disconnected') then 'active'
       else status end as key, count(*) from souls where transport = 'agent' group by 1
     union all select 'incarnations ' || status, count(*) from incarnations group by 1
-    union all select 'drift ' || drift_check, count(*) from incarnations group by 1
+    union all select 'drift ' || drift_check_of(i), count(*) from incarnations i group by 1
     union all select 'runs', count(*) from runs where status = 'applying'
     union all select 'skipped', count(*) from cadences where enabled and last_error is not null
     union all select 'expiring', count(*) from soul_seeds

@@ -2,8 +2,9 @@
 
 /** Divides a run into batches of hosts, and keeps the written order across them. @module */
 
-import { chainOf, type Entry, requires } from "./outline.ts";
+import { chainOf, type Entry, requires, runsOnce } from "./outline.ts";
 import type { Plan } from "./plan.ts";
+import type { RepairOrder } from "./repair_order.ts";
 import { View } from "./view.ts";
 
 type Sids = readonly string[];
@@ -30,10 +31,6 @@ export function chunksOf(sids: Sids, size: number): Sids[] {
   const chunks: Sids[] = [];
   for (let at = 0; at < sids.length; at += size) chunks.push(sids.slice(at, at + size));
   return chunks;
-}
-
-function runsOnce(entry: Entry): boolean {
-  return chainOf(entry).some(({ task }) => task.runsOnce);
 }
 
 function selectsHosts(entry: Entry): boolean {
@@ -92,7 +89,7 @@ function advance(sids: Sids, waits: readonly Set<Wait>[], positions: Map<string,
  * Returns the batches of a run. The hosts for which others wait come first. A host completes the run
  * in its batch, unless it must wait for a later batch: then it continues in a batch after that one.
  */
-export function batchesOf(plan: Plan, size: number): Batch[] {
+export function batchesOf(plan: Plan, size: number, repair: RepairOrder): Batch[] {
   const isFree = plan.isUnordered || size >= plan.sids.length;
   const waits = isFree ? plan.leaves.map(() => new Set<Wait>()) : listWaits(plan);
   const awaited = new Map(waits.flatMap((each) => [...each]).map((e) => [e.before, e.first]));
@@ -103,10 +100,35 @@ export function batchesOf(plan: Plan, size: number): Batch[] {
     next.clear();
   };
   for (const [goal, sids] of [...goals, [plan.leaves.length - 1, plan.sids] as const]) {
-    for (const sid of sids) {
+    for (const sid of repair.tiersOf(sids).flat()) {
       if ((positions.get(sid) ?? 0) <= goal && next.add(sid).size === size) close();
     }
   }
   if (next.size > 0) close();
-  return batches;
+  return afterRepairs(plan, batches, repair);
+}
+
+/** Holds the healthy hosts before a rolling update until the broken hosts have completed it. */
+function afterRepairs(
+  { leaves }: Plan,
+  batches: Batch[],
+  { broken, groups }: RepairOrder,
+): Batch[] {
+  const tasks = groups.flatMap(({ steps }) => steps.flat());
+  const start = leaves.findIndex((leaf) => leaf === tasks[0]);
+  const last = batches.findLastIndex((batch) =>
+    batch.entries().some(([sid, { from }]) => broken.has(sid) && from < start + tasks.length)
+  );
+  if (last <= 0) return batches;
+  const cut = (isFirstPart: boolean) =>
+    batches.slice(0, last + 1).map((batch): Batch =>
+      new Map([...batch].map(([sid, { from, to }]) => {
+        const at = broken.has(sid) ? start + tasks.length : start;
+        return [
+          sid,
+          isFirstPart ? { from, to: Math.min(to, at) } : { from: Math.max(from, at), to },
+        ];
+      }))
+    );
+  return [...cut(true), ...cut(false), ...batches.slice(last + 1)];
 }

@@ -16,11 +16,19 @@ import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import { restartsAgent } from "../modules/restart_states.ts";
 import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
-import { chainOf, type Entry, mayMakeSecrets, needsServerEvaluation } from "./outline.ts";
+import type { Journal, TaskEnd } from "./journal.ts";
+import { idOf } from "./journal_entry.ts";
+import type { OpenWork } from "./open_work.ts";
+import {
+  chainBelow,
+  chainOf,
+  type Entry,
+  mayMakeSecrets,
+  needsServerEvaluation,
+  runsOnce,
+} from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
 import { hasFailed, type Result } from "./results.ts";
-import { tagsOf } from "./tags.ts";
-import type { Triggers } from "./triggers.ts";
 import type { Iteration, View } from "./view.ts";
 
 /** A batch of tasks for one host that can run without evaluating results in between. */
@@ -50,20 +58,24 @@ export interface Job {
   hasChanged?: boolean;
   /** Whether an attempt failed after a change, or without saying whether it made one. */
   isInDoubt?: boolean;
+  /** Whether an attempt has started on the host, or may have. */
+  hasRun?: boolean;
+  /** Whether the conditions of the task have skipped it. */
+  isExcluded?: boolean;
   result?: Result;
 }
 
 const SKIPPED: Result = { status: "skipped" };
 
 const PENDING = 'warning: "onchanges" triggered this task, so it stays pending until it succeeds';
-const INHERITED = "pending since an earlier run";
-const DROPPED =
-  "warning: this task was pending, but its conditions now skip it: do it manually if needed";
+
+/** The note of work that an earlier run left open. */
+export const INHERITED = "pending since an earlier run";
 
 /** What the hosts of a run share. */
 export interface RunContext {
   readonly view: View;
-  readonly triggers: Triggers;
+  readonly journal: Journal;
   /** The number of requests that each host has received. */
   readonly passages: Map<string, number>;
   /** The hosts that get no further requests. */
@@ -90,6 +102,8 @@ export class HostProgress {
   #passage = 0;
   #planIndex = 0;
   #isRescuing = false;
+  /** The ended jobs of the current task. */
+  #ends: { readonly turn: Iteration | undefined; readonly end: TaskEnd }[] = [];
 
   /** Set when a dry run did not send a task, whose effect a later task may depend on. */
   #hasWithheld = false;
@@ -133,7 +147,7 @@ export class HostProgress {
       }
       decision.task.planIndex = job.sent?.task.planIndex ?? this.#planIndex++;
       job.sent = decision;
-      if (job.attempts++ === 0) this.#context.triggers.count(job.entry, this.sid, 1);
+      if (job.attempts++ === 0) this.#context.journal.begin(job, this.sid);
       this.#out.push(job);
       if (isAlone) break;
       // After a failure the agent skips the rest of a request, which here may still have to run.
@@ -172,6 +186,7 @@ export class HostProgress {
     }
     const { action, isDry } = job.sent;
     const last = evaluateResult(event, job.sent);
+    job.hasRun ||= event.status !== TaskStatus.SKIPPED;
     // A task that was stopped cannot list its changes.
     job.isInDoubt ||= hasFailed(last) &&
       (event.changes.length > 0 || last.isStopped === true && event.error !== undefined);
@@ -196,7 +211,7 @@ export class HostProgress {
   finish(loss: string | undefined, wasSent: boolean): void {
     const open = this.#out.filter((job) => job.result === undefined && this.#ahead.at(-1) !== job);
     if (loss !== undefined || open.length > 0) this.#context.lost.add(this.#target);
-    for (const job of open) job.isInDoubt ||= wasSent;
+    for (const job of wasSent ? open : []) job.isInDoubt = job.hasRun = true;
     for (const job of open) this.#settle(job, lost(job, loss));
     this.#out = [];
   }
@@ -209,43 +224,86 @@ export class HostProgress {
         this.#view.results.add(next.entry, this.sid, next.result);
       }
       this.#isRescuing ||= hasFailed(next.result);
+      const inherited = this.#listInherited(next);
       this.#track(next, next.result);
-      this.#onEnd(next, this.#withTriggerNotes(next, next.result));
+      this.#onEnd(next, this.#withJournalNotes(next, next.result, inherited));
     }
   }
 
-  #track({ entry, sent, isInDoubt, hasNext }: Job, result: Result): void {
-    const { triggers } = this.#context;
-    const canChange = sent?.action.changedWhen !== false && sent?.task.params?.read_only !== true;
-    const mayHaveChanged = isInDoubt && canChange && hasFailed(result);
-    if (sent && result.status !== "changed" && !mayHaveChanged) triggers.count(entry, this.sid, -1);
-    const isMissed = this.#view.plan.deselected.has(entry)
-      ? !tagsOf(entry).includes("never")
-      : hasFailed(result) || result.status === "skipped" && this.#isRescuing;
-    if (isMissed || !hasNext) triggers.end(entry, this.sid, !isMissed);
+  #track(job: Job, result: Result): void {
+    const [{ entry, turn, sent, isInDoubt = false, hasRun = false }, { journal }] = [
+      job,
+      this.#context,
+    ];
+    if (sent !== undefined) {
+      const canChange = sent.action.changedWhen !== false && sent.task.params?.read_only !== true;
+      journal.settle(job, this.sid, {
+        hasRun,
+        hasChanged: result.status === "changed" || isInDoubt && canChange && hasFailed(result),
+        hasFailed: result.status === "timed_out" ||
+          hasFailed(result) && !result.isStopped && !this.#isLost(job),
+      });
+    }
+    this.#ends.push({ turn, end: this.#endOf(job, result) });
+    if (job.hasNext) return;
+    const ends = Map.groupBy(this.#ends.splice(0), ({ end }) => end);
+    const end = (["missed", "done", "excluded"] as const).find((each) => ends.has(each));
+    const missed = ends.get("missed")?.flatMap(({ turn }) => turn ?? []) ?? [];
+    journal.end(entry, this.sid, end ?? "untriggered", missed);
   }
 
-  /** In a dry run, a pending task is drift even if its module cannot predict a change. */
-  #withTriggerNotes({ entry }: Job, result: Result): Result {
-    const [{ triggers }, { isDry }] = [this.#context, this.#view.plan];
-    if (entry.onchanges.length === 0) return result;
+  #endOf(job: Job, result: Result): TaskEnd {
+    if (result.status !== "skipped") return hasFailed(result) ? "missed" : "done";
+    if (this.#isStopped(job.entry) || this.#isLost(job)) return "missed";
+    if (job.isExcluded) return "excluded";
+    if (job.turn === undefined) return "untriggered";
+    // The other items of a loop are done if an earlier run has finished them.
+    return this.#isRescuing ? "missed" : "done";
+  }
+
+  /** In a dry run, open work is drift even if its module cannot predict a change. */
+  #withJournalNotes({ entry }: Job, result: Result, inherited: readonly OpenWork[]): Result {
+    const [{ journal }, { isDry }] = [this.#context, this.#view.plan];
     const withNote = (note: string) => ({ ...result, notes: [...result.notes ?? [], note] });
     if (hasFailed(result) || result.status === "skipped" && !result.isBlind) {
-      if (triggers.isPending(entry, this.sid)) return isDry ? result : withNote(PENDING);
-      return triggers.isDroppedAt(entry, this.sid) ? withNote(DROPPED) : result;
+      const isPending = (this.#isRescuing || this.#view.plan.deselected.has(entry)) &&
+        journal.listDue(entry, this.sid).some(({ tracked }) => tracked.kind === "onchanges");
+      return isPending && !isDry ? withNote(PENDING) : result;
     }
-    if (!chainOf(entry).some((each) => triggers.isInherited(each, this.sid))) return result;
-    return { ...withNote(INHERITED), ...isDry && { status: "changed" } };
+    if (inherited.length === 0) return result;
+    if (!isDry) return withNote(INHERITED);
+    for (const work of inherited) work.isReported = true;
+    const ids = new Set(inherited.flatMap((work) => work.inherited.map(idOf)));
+    return { ...withNote(`${INHERITED}: entry ${[...ids].join(", ")}`), status: "changed" };
+  }
+
+  /** Returns the work of earlier runs that makes a job run without a trigger, the outermost first. */
+  #listInherited({ entry, turn }: Pick<Job, "entry" | "turn">): OpenWork[] {
+    return this.#context.journal.listDue(entry, this.sid).filter((work) =>
+      work.isInherited && work.tracked.kind !== "serial" && (!turn || work.inheritsItem(turn))
+    );
+  }
+
+  /** Returns the block that an earlier run has begun, if it still needs this `always` task. */
+  #findBegunBlock(entry: Entry): Entry | undefined {
+    return this.#listInherited({ entry }).findLast(({ tracked }) => tracked.kind === "always")
+      ?.tracked.entry;
+  }
+
+  #isLost({ entry, turn }: Job): boolean {
+    return this.#context.lost.has(turn?.delegate ?? (entry.delegator ? "" : this.sid));
   }
 
   /** After a failure, only `onfail` tasks run, and the `always` of blocks that this host began. */
-  #isStopped({ onfail, cleanup, isOnKeeper }: Entry): boolean {
+  #isStopped(entry: Entry): boolean {
+    const { onfail, cleanup, isOnKeeper } = entry;
     if (!this.#isRescuing || onfail.length > 0) return false;
     if (cleanup === undefined) return true;
     const [{ results, plan }, { body, block }] = [this.#view, cleanup];
-    const hasBegun = (isOnKeeper ? [this.sid, ...plan.sids] : [this.sid]).some((sid) =>
-      results.of(body, sid).some(({ status }) => status !== "skipped")
-    );
+    const hasBegun = this.#findBegunBlock(entry) === block ||
+      (isOnKeeper ? [this.sid, ...plan.sids] : [this.sid]).some((sid) =>
+        results.of(body, sid).some(({ status }) => status !== "skipped")
+      );
     return !hasBegun || results.of(block.leaves.slice(body.length), this.sid).some(hasFailed);
   }
 
@@ -274,12 +332,16 @@ export class HostProgress {
   #decide(job: Job): Result | SentTask | typeof LATER | undefined {
     const { entry, turn } = job;
     const [view, { sid }] = [this.#view, this];
-    if (this.#context.lost.has(turn?.delegate ?? (entry.delegator ? "" : sid))) {
+    if (this.#isLost(job)) {
       return this.#isRescuing ? SKIPPED : lost(job, undefined);
     }
     if (this.#isStopped(entry)) return SKIPPED;
     if (view.plan.deselected.has(entry)) return SKIPPED;
-    const gate = this.#gateOf(entry);
+    if (view.runsElsewhere(entry, sid) && !this.#findBegunBlock(entry)) {
+      job.isExcluded = true;
+      return SKIPPED;
+    }
+    const gate = this.#gateOf(job);
     if (gate === LATER) return LATER;
     if (gate === SKIPPED) return SKIPPED;
     if (turn === undefined) {
@@ -288,7 +350,10 @@ export class HostProgress {
         : undefined;
       if (blind !== undefined && this.#out.length > 0) return LATER;
       if (blind !== undefined) return view.isRuledOut(blind, sid) ? SKIPPED : unknown(blind.reads);
-      const turns = view.isFor(entry, sid) ? view.listIterations(entry, sid) : [];
+      const isSelected = view.isFor(entry, sid, this.#findBegunBlock(entry));
+      const turns = isSelected ? view.listIterations(entry, sid) : [];
+      if (isSelected) this.#context.journal.beginLoop(entry, sid, turns);
+      job.isExcluded = turns.length === 0;
       for (const [index, turn] of turns.reverse().entries()) {
         this.#ahead.push({ entry, turn, attempts: 0, hasNext: index > 0 });
       }
@@ -313,12 +378,13 @@ export class HostProgress {
    * Evaluates `onchanges` and `onfail`, or leaves them to the agent if the tasks they refer to are
    * in the same request.
    */
-  #gateOf(entry: Entry): Result | Pick<RenderedTask, "onchangesIdx" | "onfailIdx"> | typeof LATER {
+  #gateOf(job: Job): Result | Pick<RenderedTask, "onchangesIdx" | "onfailIdx"> | typeof LATER {
     const { results, plan } = this.#view;
+    const { entry } = job;
+    const chain = chainBelow(this.#listInherited(job).at(-1)?.tracked.entry, entry);
     const gate = { onchangesIdx: [] as number[], onfailIdx: [] as number[] };
     const conditions = (["onfail", "onchanges"] as const).flatMap((key) =>
-      chainOf(entry).filter(({ task }) => task[key].length > 0)
-        .filter((each) => key === "onfail" || !this.#context.triggers.isInherited(each, this.sid))
+      chain.filter(({ task }) => task[key].length > 0)
         .map(({ task, registers }) => ({
           key,
           sources: task[key].flatMap((name) => registers.get(name)?.leaves ?? []),
@@ -326,7 +392,8 @@ export class HostProgress {
     );
     let doubt: Result | undefined;
     for (const { key, sources } of conditions) {
-      const known = (entry.isOnKeeper ? [this.sid, ...plan.sids] : [this.sid]).flatMap((sid) =>
+      const isForAll = entry.isOnKeeper || key === "onchanges" && runsOnce(entry);
+      const known = (isForAll ? [this.sid, ...plan.sids] : [this.sid]).flatMap((sid) =>
         results.of(sources, sid)
       );
       if (known.some((each) => key === "onfail" ? hasFailed(each) : each.status === "changed")) {

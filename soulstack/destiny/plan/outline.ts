@@ -51,6 +51,16 @@ export function chainOf(entry: Entry | undefined): Entry[] {
   return entry === undefined ? [] : [...chainOf(entry.parent), entry];
 }
 
+/** Returns a task and its ancestors inside a block. */
+export function chainBelow(block: Entry | undefined, leaf: Entry): Entry[] {
+  return chainOf(leaf).slice(chainOf(block).length);
+}
+
+/** Whether a task, or an enclosing task, has `run_once`. */
+export function runsOnce(entry: Entry): boolean {
+  return chainOf(entry).some(({ task }) => task.runsOnce);
+}
+
 /** Whether the agent cannot decide if the task failed, so that the task must end its request. */
 export function needsServerEvaluation(action: ModuleAction): boolean {
   const { failedWhen, until, output, failsOnExitCode } = action;

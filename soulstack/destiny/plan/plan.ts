@@ -12,7 +12,7 @@ import { type Cells, renderCell } from "../expression/cell.ts";
 import { EmptyValues } from "../expression/empty_values.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";
-import { Findings, sourceError } from "../finding.ts";
+import { Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput, type OnReference } from "../input/check.ts";
 import type { Secrets } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
@@ -23,7 +23,7 @@ import { mergeEssence } from "./essence.ts";
 import { type Entry, mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
 import { KEEPER } from "./results.ts";
 import { selectTasks, type TagSelection } from "./tags.ts";
-import type { PendingTasks } from "./pending.ts";
+import type { OpenEntries } from "./journal_entry.ts";
 
 /** A host from the registry, with the facts that it reported. */
 export interface Member {
@@ -75,8 +75,10 @@ export interface RunSpec {
    * `maxFailures` hosts in total have failed.
    */
   readonly batches?: { readonly size: number; readonly maxFailures: number } | undefined;
-  /** The triggered tasks that earlier runs did not finish. */
-  readonly pending?: PendingTasks;
+  /** The work that earlier runs did not finish. */
+  readonly journal?: OpenEntries;
+  /** The entries that the operator closes without their work: IDs, SIDs or `all`. */
+  readonly closes?: readonly string[] | undefined;
   /** Replays a run that 0.3.0 or earlier began, whose steps do not end where the hosts change. */
   readonly isUnordered?: boolean;
 }
@@ -93,6 +95,11 @@ export interface Plan extends Outline, Pick<RunSpec, "what" | "secrets" | "isDry
   readonly isPartial: boolean;
   /** Returns the variables of top-level tasks on a host, without the registers. */
   readonly scopeOf: (sid: string) => Scope;
+}
+
+/** Returns the position of findings about a whole run. */
+export function placeOfUnit(what: RunSpec["what"]): SourcePosition {
+  return "scenario" in what ? what.scenario.place : what.place;
 }
 
 /** Returns the validated input. @throws SourceError with every violation. */

@@ -59,6 +59,16 @@ export class Results {
     const results = hosts.get(sid) ?? [];
     results.push(result);
     this.#all.set(leaf, hosts.set(sid, results));
+    this.#invalidate(leaf);
+  }
+
+  /** Removes the results of a task that will run again. */
+  forget(leaf: Entry, sid: string): void {
+    this.#all.get(leaf)?.delete(sid);
+    this.#invalidate(leaf);
+  }
+
+  #invalidate(leaf: Entry): void {
     for (let entry: Entry | undefined = leaf; entry; entry = entry.parent) {
       this.#bySid.delete(entry);
     }

@@ -23,14 +23,22 @@ import {
 import type { Secrets } from "../secrets.ts";
 import { batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
-import { HostProgress, type HostRequest, type Job, type RunContext } from "./host_progress.ts";
-import { mayChangeHosts } from "./outline.ts";
-import type { PendingTasks } from "./pending.ts";
-import { acceptInput, makePlan, membersOf, type Plan, type RunSpec } from "./plan.ts";
+import {
+  HostProgress,
+  type HostRequest,
+  INHERITED,
+  type Job,
+  type RunContext,
+} from "./host_progress.ts";
+import { Journal } from "./journal.ts";
+import type { OpenEntries } from "./journal_entry.ts";
+import { type EntryNote, findingsAbout, listRefusals, notesAbout } from "./journal_report.ts";
+import { mayChangeHosts, runsOnce } from "./outline.ts";
+import { acceptInput, makePlan, membersOf, placeOfUnit, type Plan, type RunSpec } from "./plan.ts";
 import { finalState, preflight } from "./preflight.ts";
+import { listEarlyCleanups, repairOrderOf } from "./repair_order.ts";
 import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
-import { type Step, stepsOf } from "./schedule.ts";
-import { Triggers } from "./triggers.ts";
+import { selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
 import { View } from "./view.ts";
 
 /** The next action that the caller must take for a run. */
@@ -39,7 +47,12 @@ export type RunAction =
   | { readonly kind: "wait" }
   | { readonly kind: "commit"; readonly state: ValueMap | undefined }
   /** `faults` lists run-level errors, such as an invalid state. Task errors are in the reports. */
-  | { readonly kind: "lock"; readonly faults: readonly Finding[] };
+  | {
+    readonly kind: "lock";
+    readonly faults: readonly Finding[];
+    /** Set if no task has failed, but open journal entries have refused the run, or remain after it. */
+    readonly journal?: "refused" | "open";
+  };
 
 /** The result of a task on a host, with secrets masked. */
 export interface TaskReport {
@@ -71,6 +84,7 @@ export class Run {
   readonly #view: View;
   readonly #lanes = new Map<string, HostProgress>();
   readonly #context: RunContext;
+  readonly #refusals: readonly Finding[];
   readonly #steps: Iterator<Step, undefined>;
   /** The hosts that have a request, each with the host whose tasks it runs. */
   readonly #busy = new Map<string, HostProgress>();
@@ -90,8 +104,9 @@ export class Run {
       throw new SourceError(masked(findingsOf(error), order.secrets));
     }
     [this.#order, this.#onReport, this.#steps] = [order, onReport, this.#walk()];
-    const triggers = new Triggers(this.#view, order.pending);
-    this.#context = { view: this.#view, triggers, passages: new Map(), lost: new Set() };
+    const journal = new Journal(this.#view, order);
+    this.#refusals = listRefusals(this.#view, journal);
+    this.#context = { view: this.#view, journal, passages: new Map(), lost: new Set() };
   }
 
   get plan(): Plan {
@@ -115,18 +130,18 @@ export class Run {
       const [entries, sids] = this.#steps.next().value ?? [];
       if (entries === undefined || sids === undefined) return this.#end();
       this.#ready = sids.map((sid) => this.#lanes.get(sid) ?? this.#openLane(sid)).reverse();
-      const stopsAll = this.#isGivenUp ||
+      const stopsAll = this.#isGivenUp || this.#context.journal.isStalled && !this.plan.isDry ||
         (this.#order.areHostsApart ? this.#failed.has(KEEPER) : this.#failed.size > 0);
       for (const lane of this.#ready) lane.begin(entries, stopsAll || this.#failed.has(lane.sid));
     }
   }
 
   /**
-   * Returns the pending tasks of each host for which they have changed. The caller must store them
+   * Returns the journal entries of each host for which they have changed. The caller must store them
    * before it sends the requests that it has, and at the end.
    */
-  takePending(): PendingTasks {
-    return this.#context.triggers.takeChanges();
+  takeJournal(): OpenEntries {
+    return this.#context.journal.takeChanges();
   }
 
   /** Records a task event from a host. */
@@ -171,29 +186,72 @@ export class Run {
   }
 
   *#walk(): Generator<Step, undefined> {
+    const [{ journal }, { isDry }] = [this.#context, this.plan];
+    this.#reportEntries(notesAbout(journal.closed, "closed by --close-entries"));
+    if (this.#refusals.length > 0) return;
+    if (!isDry) yield* this.#cleanUpFirst();
+    yield* this.#walkBatches();
+    if (!isDry) return yield* this.#catchUp();
+    const unseen = journal.listInherited().filter(({ isReported }) => !isReported)
+      .map(({ owner, inherited }) => [owner, inherited] as const);
+    this.#reportEntries(notesAbout([...unseen, ...journal.unmatched], INHERITED));
+  }
+
+  *#cleanUpFirst(): Generator<Step, undefined> {
+    const { view, journal } = this.#context;
+    for (const [leaf, sids] of listEarlyCleanups(view, journal.listInherited())) {
+      yield* splitStep(view, [[leaf], sids]);
+      for (const sid of sids.filter((sid) => !this.#failed.has(sid))) {
+        view.results.forget(leaf, sid);
+        journal.rewind(leaf, sid);
+      }
+    }
+  }
+
+  /** Runs the tasks that a later batch has triggered after their turn, one host at a time. */
+  *#catchUp(): Generator<Step, undefined> {
+    const { view, journal } = this.#context;
+    for (
+      const { pacer, steps } of this.#order.batches && this.#failed.size === 0
+        ? this.plan.groups
+        : []
+    ) {
+      for (const sids of pacer ? this.plan.sids.map((sid) => [sid]) : [this.plan.sids]) {
+        for (const leaf of steps.flat()) {
+          const due = (leaf.isOnKeeper ? [KEEPER] : sids).filter((sid) =>
+            journal.listDue(leaf, sid).some(({ isSkipped }) => !isSkipped)
+          );
+          const selected = selectedBy(view, leaf, due);
+          for (const sid of selected.length > 0 && runsOnce(leaf) ? selected : due) {
+            view.results.forget(leaf, sid);
+            yield [[leaf], [sid]];
+          }
+        }
+      }
+    }
+  }
+
+  *#walkBatches(): Generator<Step, undefined> {
     const { batches } = this.#order;
-    if (batches === undefined) yield* stepsOf(this.#view);
-    for (const batch of batches ? batchesOf(this.plan, batches.size) : []) {
+    const repair = repairOrderOf(this.#view, this.#context.journal.listInherited());
+    if (batches === undefined) yield* stepsOf(this.#view, repair);
+    for (const batch of batches ? batchesOf(this.plan, batches.size, repair) : []) {
       this.#isGivenUp ||= this.#failed.size > (batches?.maxFailures ?? 0);
       // A host that has waited for this batch may still have `always` tasks.
       const left = [...batch].filter(([sid]) => !this.#isGivenUp || this.#lanes.has(sid));
-      if (left.length > 0) yield* stepsOf(this.#view, new Map(left));
+      if (left.length > 0) yield* stepsOf(this.#view, repair, new Map(left));
     }
-    this.#reportForeignTasks();
   }
 
-  #reportForeignTasks(): void {
+  #reportEntries(notes: readonly EntryNote[]): void {
     const { what, isDry } = this.plan;
-    for (const { sid, task, isKept } of this.#context.triggers.listForeign()) {
-      const note = isKept
-        ? `warning: this task is pending since an earlier run: run the scenario "${task.scenario}" again`
-        : "warning: this task was pending, but is no longer in the sources: do it manually if needed";
+    for (const { sid, name, note } of notes) {
       this.#onReport({
         sid,
-        name: task.name,
+        name,
         module: "pending",
         address: undefined,
-        place: "scenario" in what ? what.scenario.place : what.place,
+        place: placeOfUnit(what),
         status: isDry ? "changed" : "skipped",
         isIgnored: false,
         attempts: 0,
@@ -205,10 +263,18 @@ export class Run {
   }
 
   #end(): RunAction {
+    if (this.#refusals.length > 0) {
+      return { kind: "lock", faults: this.#refusals, journal: "refused" };
+    }
+    if (this.#failed.size > 0) return { kind: "lock", faults: [] };
+    const faults = findingsAbout(
+      this.#context.journal.list(),
+      this.plan,
+      "The run is incomplete, because",
+    );
+    if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
-      return this.#failed.size > 0
-        ? { kind: "lock", faults: [] }
-        : { kind: "commit", state: finalState(this.#view) };
+      return { kind: "commit", state: finalState(this.#view) };
     } catch (error) {
       return { kind: "lock", faults: masked(findingsOf(error), this.plan.secrets) };
     }

@@ -6,8 +6,9 @@ import { renderCell } from "../expression/cell.ts";
 import { Findings, sourceError } from "../finding.ts";
 import { showValue } from "../value.ts";
 import { type Batch, chunksOf } from "./batches.ts";
-import type { Entry } from "./outline.ts";
+import { type Entry, type Group, runsOnce } from "./outline.ts";
 import type { Plan } from "./plan.ts";
+import { isShared, type RepairOrder } from "./repair_order.ts";
 import { KEEPER } from "./results.ts";
 import type { View } from "./view.ts";
 
@@ -17,7 +18,7 @@ type Sids = readonly string[];
 export type Step = readonly [entries: readonly Entry[], sids: Sids];
 
 /** A host whose condition fails to evaluate is selected, so that its task reports the error. */
-function selectedBy(view: View, entry: Entry, sids: Sids): Sids {
+export function selectedBy(view: View, entry: Entry, sids: Sids): Sids {
   return sids.filter((sid) => new Findings().attempt(() => view.isFor(entry, sid)) !== false);
 }
 
@@ -35,22 +36,26 @@ export function serialOf({ task: { serial } }: Entry, plan: Plan, count: number)
   );
 }
 
-function wavesOf(view: View, pacer: Entry, sids: Sids): Sids[] {
+function wavesOf(view: View, pacer: Entry, sids: Sids, repair: RepairOrder): Sids[] {
   const chosen = selectedBy(view, pacer, sids);
+  const size = serialOf(pacer, view.plan, chosen.length);
+  const [failed = [], interrupted = [], ...others] = repair.tiersOf(chosen);
   return [
     [...new Set(sids).difference(new Set(chosen))],
-    ...chunksOf(chosen, serialOf(pacer, view.plan, chosen.length)),
+    ...[[...failed, ...interrupted], ...others].flatMap((tier) => chunksOf(tier, size)),
   ];
 }
 
 /** Splits tasks wherever one runs on other hosts than the task before it. */
 function splitByHosts(view: View, entries: readonly Entry[], sids: Sids): (readonly Entry[])[] {
-  if (sids.length < 2 || view.plan.isDry || view.plan.isUnordered) return [entries];
+  if (sids.length < 2 || view.plan.isUnordered) return [entries];
   const parts: Entry[][] = [[]];
   let before = "";
   for (const entry of entries) {
-    const hosts = selectedBy(view, entry, sids).join();
-    if (hosts && before && hosts !== before) parts.push([]);
+    const hosts = view.plan.isDry ? "" : selectedBy(view, entry, sids).join();
+    // Any host can trigger a `run_once` task.
+    const waits = view.plan.isDry && entry.onchanges.length > 0 && runsOnce(entry);
+    if (waits || hosts && before && hosts !== before) parts.push([]);
     parts.at(-1)?.push(entry);
     before = hosts || before;
   }
@@ -74,7 +79,8 @@ function splitByBatch({ leaves }: Plan, [entries, sids]: Step, batch: Batch | un
   return steps.filter(([, active]) => active.length > 0);
 }
 
-function* splitStep(view: View, [entries, sids]: Step): Generator<Step, undefined> {
+/** Splits a step into those that can be sent. */
+export function* splitStep(view: View, [entries, sids]: Step): Generator<Step, undefined> {
   if (entries[0]?.isOnKeeper) yield [entries, [KEEPER]];
   // A delegate gets one request at a time, in an order that a replay repeats.
   else if (entries[0]?.delegator) yield* sids.map((sid): Step => [entries, [sid]]);
@@ -82,15 +88,40 @@ function* splitStep(view: View, [entries, sids]: Step): Generator<Step, undefine
 }
 
 /** Yields the steps of one batch. Without a batch, a task can change the hosts during the run. */
-export function* stepsOf(view: View, batch?: Batch): Generator<Step, undefined> {
-  const own = batch && [...batch.keys()];
-  for (const { pacer, steps } of view.plan.groups) {
-    for (const wave of pacer ? wavesOf(view, pacer, own ?? view.plan.sids) : [own]) {
-      for (const entries of steps) {
-        for (const step of splitByBatch(view.plan, [entries, wave ?? view.plan.sids], batch)) {
+export function* stepsOf(
+  view: View,
+  repair: RepairOrder,
+  batch?: Batch,
+): Generator<Step, undefined> {
+  const sidsOf = () => batch ? [...batch.keys()] : view.plan.sids;
+  function* walk(
+    { pacer, steps }: Group,
+    takes?: (entry: Entry, sid: string) => boolean,
+    own?: Sids,
+  ) {
+    for (const wave of pacer ? wavesOf(view, pacer, own ?? sidsOf(), repair) : [own]) {
+      for (const entries of takes ? steps.flat().map((entry) => [entry]) : steps) {
+        const sids = (wave ?? sidsOf()).filter((sid) =>
+          !takes || entries.every((e) => takes(e, sid))
+        );
+        if (takes && sids.length === 0) continue;
+        for (const step of splitByBatch(view.plan, [entries, sids], batch)) {
           yield* splitStep(view, step);
         }
       }
     }
+  }
+  // Within one group, the order of the waves is enough.
+  const ahead = repair.groups.length > 1 ? repair.groups : [];
+  for (const group of view.plan.groups) {
+    for (const each of group === ahead[0] ? ahead : []) {
+      yield* walk(
+        each,
+        (entry) => !isShared(entry),
+        sidsOf().filter((sid) => repair.broken.has(sid)),
+      );
+    }
+    if (!ahead.includes(group)) yield* walk(group);
+    else yield* walk(group, (entry, sid) => isShared(entry) || !repair.broken.has(sid));
   }
 }

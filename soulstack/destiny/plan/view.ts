@@ -16,7 +16,8 @@ import { Findings, sourceError, suggest } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import { MAX_TASKS } from "../source/tasks.ts";
 import { fieldOf, mapOf, textsOf } from "../value.ts";
-import { chainOf, type Entry } from "./outline.ts";
+import { identifyValues, type Identity } from "./fingerprint.ts";
+import { chainBelow, chainOf, type Entry } from "./outline.ts";
 import { lazyCells, type Plan, vaultScopeOf, withFileVars } from "./plan.ts";
 import { Results } from "./results.ts";
 
@@ -25,6 +26,8 @@ export interface Iteration {
   readonly scope: Scope;
   /** The index or key of the loop item. */
   readonly label?: string;
+  /** Identifies the loop item by its key in a map, or else by its value. */
+  readonly item?: () => Identity;
   /** The host that runs the task in place of the current one. */
   readonly delegate?: string;
 }
@@ -43,11 +46,14 @@ function dependsOnResults({ task: { when, where, on } }: Entry): boolean {
     );
 }
 
+type ScopeAdjustment = (scope: Scope, sid: string) => Scope;
+
 /** A plan together with the results so far. */
 export class View {
   readonly results = new Results();
   readonly #insides = new Map<Entry, Map<string, Scope>>();
   readonly #firsts = new Map<Entry, string | undefined>();
+  readonly #adjustments = new Map<Entry, Map<string, ScopeAdjustment[]>>();
 
   /** `isAssumed` marks the `when` conditions that count as true without being evaluated. */
   constructor(public plan: Plan, readonly isAssumed = (_: Expression) => false) {}
@@ -58,10 +64,34 @@ export class View {
     this.#insides.clear();
   }
 
-  /** Whether the tags, conditions and host selection of a task and its ancestors select a host. */
-  isFor(entry: Entry, sid: string): boolean {
+  /** Changes the variables that a task and the tasks inside it see on a host. */
+  adjustScope(entry: Entry, sid: string, adjust: ScopeAdjustment): void {
+    const bySid = this.#adjustments.get(entry) ?? new Map<string, ScopeAdjustment[]>();
+    this.#adjustments.set(entry, bySid.set(sid, [...bySid.get(sid) ?? [], adjust]));
+    this.#insides.clear();
+  }
+
+  /** Returns the input of an `apply`, with null for the fields that cannot be rendered yet. */
+  knownInputOf(entry: Entry, sid: string): ValueMap {
+    const { action } = entry.task;
+    const render = (cell: Cell) =>
+      new Findings().attempt(() => renderCell(cell, overHosts(this.#scopeOf(entry, sid)))) ?? null;
+    const cells = action.kind === "apply" ? [...action.input] : [];
+    return Object.fromEntries(cells.map(([name, cell]) => [name, render(cell)]));
+  }
+
+  /** Whether `run_once` has chosen another host for a task. */
+  runsElsewhere(entry: Entry, sid: string): boolean {
+    return chainOf(entry).some((each) => (this.#firsts.get(each) ?? sid) !== sid);
+  }
+
+  /**
+   * Whether the tags, conditions and host selection of a task and its ancestors select a host. The
+   * block `entered` has selected it already.
+   */
+  isFor(entry: Entry, sid: string, entered?: Entry): boolean {
     return !this.plan.deselected.has(entry) &&
-      chainOf(entry).every((each) =>
+      chainBelow(entered, entry).every((each) =>
         this.#admits(each, sid) && (!each.task.runsOnce || this.#firstOf(each) === sid)
       );
   }
@@ -133,7 +163,13 @@ export class View {
         `A loop may have at most ${MAX_TASKS} items: it has ${items.length}`,
       );
     }
-    return items.map(([index, item]) => ({
+    let identities: Identity[] | undefined;
+    const identify = () =>
+      identities ??= identifyValues(
+        items.map(([key, item]) => scope.secrets.maskValue(typeof key === "string" ? key : item)),
+      );
+    return items.map(([index, item], position) => ({
+      item: () => identify()[position] as Identity,
       label: String(index),
       scope: this.#scopeOf(entry, sid, {
         [loop.as]: item,
@@ -195,7 +231,10 @@ export class View {
   }
 
   #scopeOf(entry: Entry, sid: string, item: ValueMap = {}): Scope {
-    const outer = extend(this.#around(entry, sid), item);
+    const outer = (this.#adjustments.get(entry)?.get(sid) ?? []).reduce(
+      (scope, adjust) => adjust(scope, sid),
+      extend(this.#around(entry, sid), item),
+    );
     const { vars } = entry.task;
     if (vars.size === 0) return outer;
     const own = lazyCells(vars, () => outer);

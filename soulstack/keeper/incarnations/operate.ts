@@ -60,6 +60,7 @@ export async function buildRunSpec(
 interface ScenarioOptions extends Selection {
   readonly input?: object | undefined;
   readonly reuse_input?: boolean | undefined;
+  readonly close_entries?: readonly string[] | undefined;
   readonly dry_run?: boolean | undefined;
 }
 
@@ -121,7 +122,8 @@ export async function runScenario(
   actor: Actor,
   name: string,
   scenario: string,
-  { input = {}, reuse_input = false, dry_run = false, ...selection }: ScenarioOptions = {},
+  { input = {}, reuse_input = false, dry_run = false, close_entries, ...selection }:
+    ScenarioOptions = {},
   alongside?: Alongside,
 ): Promise<string> {
   const incarnation = await getIncarnation(
@@ -130,7 +132,10 @@ export async function runScenario(
     name,
     dry_run ? [...FREE, ...LOCKED] : FREE,
   );
-  const given = await buildRunSpec(fleet, incarnation, scenario, input, dry_run);
+  const given = {
+    ...await buildRunSpec(fleet, incarnation, scenario, input, dry_run),
+    closes: close_entries,
+  };
   const order = await narrowRun(
     fleet,
     reuse_input ? await withReusedInput(fleet, incarnation, given) : given,
@@ -143,6 +148,7 @@ export async function runScenario(
       incarnation: name,
       scenario,
       dry_run,
+      close_entries,
       ...order.selection,
     }, run);
   }, { ...await optionsOf(fleet, incarnation, order, scenario), wasFree: !dry_run });

@@ -264,10 +264,10 @@ export class Driver {
     const { ledger, lease, onPlanned } = this.#options;
     const [requests, results] = [this.#requests.splice(0), this.#results.splice(0)];
     this.#length = 0;
-    // In the middle of a replay, the pending tasks are older than the stored ones.
-    const pending = (isCaughtUp || requests.length > 0) && this.#run?.takePending() || new Map();
-    if (requests.length + results.length + pending.size === 0) return;
-    await ledger.plan(lease, requests, results, pending);
+    // In the middle of a replay, the journal entries are older than the stored ones.
+    const journal = (isCaughtUp || requests.length > 0) && this.#run?.takeJournal() || new Map();
+    if (requests.length + results.length + journal.size === 0) return;
+    await ledger.plan(lease, requests, results, journal);
     for (const request of requests) this.#digests.set(nameOf(request), request.digest);
     if (requests.length > 0) onPlanned(Math.min(...requests.map((each) => each.delay_ms)));
   }

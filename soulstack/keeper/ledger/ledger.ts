@@ -11,7 +11,7 @@
  */
 
 import type { Status } from "../../destiny/plan/results.ts";
-import type { PendingTasks } from "../../destiny/plan/pending.ts";
+import type { OpenEntries } from "../../destiny/plan/journal_entry.ts";
 
 /** The exclusive permission to execute a run. */
 export interface Lease {
@@ -90,12 +90,12 @@ export interface Ledger {
   /** Returns the replies that have not been read under this lease. */
   hear(lease: Lease): Promise<readonly Answer[]>;
   pinSecrets(lease: Lease, sealed: string): Promise<void>;
-  /** Stores the requests and task results that are new, and replaces the pending tasks. */
+  /** Stores the requests and task results that are new, and replaces the journal entries. */
   plan(
     lease: Lease,
     requests: readonly NewRequest[],
     results: readonly TaskResult[],
-    pending: PendingTasks,
+    journal: OpenEntries,
   ): Promise<void>;
   /** Lists the requests that are due and, with `withDispatched`, those that are still in flight. */
   listOpen(withDispatched: boolean): Promise<readonly OpenRequest[]>;

@@ -82,6 +82,9 @@ export const SELECTION = {
   skip_offline: z.boolean().optional().describe("Leaves out the hosts that are offline."),
   batch: AMOUNT.optional().describe("Completes the run on this many hosts at a time."),
   max_failures: AMOUNT.optional().describe("Starts no more batches once this many hosts failed."),
+  close_entries: setOf(z.string().max(255), 1000).min(1).optional().describe(
+    'First closes these journal entries without their work: IDs, hosts or "all".',
+  ),
 };
 
 /** Returns the schema of an optional filter that takes one value, or a list of alternatives. */

@@ -78,7 +78,7 @@ export const INCARNATION = z.object({
   status: STATUS,
   status_details: VALUES.nullable(),
   drift_check: z.enum(DRIFT_RESULTS).nullable().describe(
-    "The result of the last drift check. Null before the first, and after a repair.",
+    "The result of the last drift check. Null before the first, and after a repair. A change of the members turns clean into unchecked.",
   ),
   last_run: MAYBE_TEXT,
   covens: TEXTS,
@@ -102,7 +102,12 @@ const SORT = TEXT.regex(
 );
 
 function selectIncarnations({ sql, grant }: Call) {
-  return sql`select *, ref as service_version, created_by as created_by_aid from incarnations i
+  return sql`select * from (
+      select name, service, ref, ref as service_version, commit, state_schema_version, status,
+        status_details, drift_check_of(incarnations) as drift_check, last_run, covens,
+        follows_covens, traits, spec, state, created_scenario, created_by as created_by_aid,
+        created_at, updated_at
+      from incarnations) i
     where ${grant.coversIncarnation()}`;
 }
 

@@ -22,6 +22,7 @@ export interface Push extends Selection {
   readonly destiny: string;
   readonly input?: object | undefined;
   readonly ssh_provider?: string | undefined;
+  readonly close_entries?: readonly string[] | undefined;
   readonly dry_run?: boolean | undefined;
 }
 
@@ -29,7 +30,8 @@ export interface Push extends Selection {
 export async function pushDestiny(
   fleet: Fleet,
   actor: Actor,
-  { inventory, destiny, input = {}, ssh_provider, dry_run = false, ...selection }: Push,
+  { inventory, destiny, input = {}, ssh_provider, dry_run = false, close_entries, ...selection }:
+    Push,
 ): Promise<string> {
   const [, name, ref] = /^([a-z][a-z0-9-]*)@(.+)$/.exec(destiny.trim()) ?? [];
   if (name === undefined || ref === undefined) {
@@ -48,6 +50,7 @@ export async function pushDestiny(
     hosts,
     input: input as JsonObject,
     isDry: dry_run,
+    closes: close_entries,
     nowMs: Date.now(),
   };
   return await startRun(
@@ -59,6 +62,7 @@ export async function pushDestiny(
       writeAudit(sql, actor, "push.applied", {
         destiny,
         dry_run,
+        close_entries,
         inventory: hosts.map(({ sid }) => sid),
       }, run),
   );

@@ -66,7 +66,8 @@ export async function recordDrift(
   const result: DriftResult = summary.drifted > 0 ? "drifted" : isClean ? "clean" : "unchecked";
   const [row] = await sql`
     update incarnations set drift_check = ${result}, drift = case ${result}::text
-      when 'drifted' then ${jsonb(sql, { apply_id, summary })} when 'unchecked' then drift end
+      when 'drifted' then ${jsonb(sql, { apply_id, summary })} when 'unchecked' then drift end,
+      checked_hosts = array(select sid from run_hosts where run = ${apply_id} order by sid)
     where name = ${incarnation} and last_run is not distinct from ${drift?.lastRun ?? null}
     returning name, status, drift`;
   if (FREE.includes(row?.status) && (row?.drift !== null || row.status !== "ready")) {

@@ -82,7 +82,7 @@ async function reasonOf(
   return `Task "${first?.name}" failed on ${first?.sid}${others}: ${first?.error}`;
 }
 
-/** Releases the incarnation after a run that left out hosts or tasks, and keeps its state. */
+/** Releases the incarnation after a run that left out hosts, tasks or open work. Keeps its state. */
 async function endPartialRun(sql: Queries, { apply_id, incarnation, scenario, options }: RunRow) {
   const details = { apply_id, scenario, reason: "The run left out hosts or tasks" };
   await sql`update runs set is_partial = true where apply_id = ${apply_id}`;
@@ -108,6 +108,13 @@ async function recordConvergence(sql: Queries, seal: Seal, row: RunRow, secrets:
   await sql`
     update incarnations set applied_input = ${jsonb(sql, shown)}, sealed_input = ${sealed}
     where name = ${incarnation}`;
+}
+
+/** An earlier clean check does not hold while the journal has open entries. */
+async function resetCheckIfOpen(sql: Queries, name: string): Promise<void> {
+  await sql`
+    update incarnations set drift_check = nullif(drift_check, 'clean')
+    where name = ${name} and exists (select from pending_tasks where incarnation = name)`;
 }
 
 async function canStayUnlocked(sql: Queries, { apply_id, options }: RunRow): Promise<boolean> {
@@ -141,7 +148,9 @@ export function endRun(
     const [now] = await sql`select cancel_requested from runs where apply_id = ${run}`;
     const failure = now?.cancel_requested ? "cancelled" : "failed";
     const result = kind === "errand" ? await readErrandResult(sql, seal, row) : undefined;
-    const isUntouched = ending.kind === "fault" && await canStayUnlocked(sql, row);
+    const journal = ending.kind === "lock" ? ending.journal : undefined;
+    const isUntouched = (ending.kind === "fault" || journal === "refused") &&
+      await canStayUnlocked(sql, row);
     const hosts = await closeRunHosts(sql, run, failure);
     const failed = hosts.filter(({ status }) => !UNHARMED.includes(status));
     const cause = await reasonOf(sql, run, ending, failed);
@@ -150,15 +159,16 @@ export function endRun(
       hosts.some(({ status }) => status === "success");
     const status = reason === null ? "success" : isPartial ? "partial_failed" : failure;
     const holds = incarnation !== null && !row.is_dry;
-    const locks = holds && reason !== null && !isUntouched;
+    const locks = holds && reason !== null && !isUntouched && journal !== "open";
     await sql`
       update runs set status = ${status}, error = ${reason && storableText(reason)}, waiting = null,
         finished_at = now(), sealed_secrets = null, result = ${result ? jsonb(sql, result) : null},
         sealed_order = case when ${locks} then sealed_order end
       where apply_id = ${run}`;
+    if (holds && reason !== null) await resetCheckIfOpen(sql, incarnation);
     if (locks) await lockIncarnation(sql, row, reason, failed);
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
-    else if (kind === "destroy") {
+    else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
     } else if (ending.kind === "commit" && ending.state !== undefined) {
       await recordConvergence(sql, seal, row, ending.secrets);

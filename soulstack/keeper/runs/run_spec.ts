@@ -21,7 +21,7 @@ import type { MemberRow, Selection } from "../store/runs.ts";
 import { problem } from "../problem.ts";
 import type { Catalogue, Pin } from "../sources/catalogue.ts";
 import type { Incarnation } from "../store/incarnations.ts";
-import type { PendingRow } from "../store/pending_tasks.ts";
+import { entriesOf, type JournalRow } from "../store/journal.ts";
 import { batchesOf } from "./batches.ts";
 
 export interface StoredRunSpec {
@@ -37,8 +37,10 @@ export interface StoredRunSpec {
   readonly omitted?: readonly string[];
   /** Those of `omitted` whose agent was offline at the start. */
   readonly offline?: readonly string[];
-  /** What earlier runs left pending. Absent in a run that 0.3.0 or earlier has stored. */
-  readonly pending?: readonly PendingRow[];
+  /** The journal at the start. Absent in a run that 0.3.0 or earlier has stored. */
+  readonly pending?: readonly JournalRow[];
+  /** The journal entries that the operator closes. */
+  readonly closes?: readonly string[] | undefined;
   readonly input: JsonObject;
   readonly hosts: MemberRow[];
   readonly isDry: boolean;
@@ -67,8 +69,6 @@ export async function loadRunSpec(
   order: StoredRunSpec,
 ): Promise<LoadedRunSpec> {
   const { pin, operation, errand, selection, omitted = [], input, hosts, isDry, nowMs } = order;
-  const pending = new Map([...Map.groupBy(order.pending ?? [], ({ sid }) => sid)]
-    .map(([sid, rows]) => [sid, rows.flatMap(({ tasks }) => tasks)]));
   const valueOf = (json: JsonObject) => mapOf(fromJson(json));
   const tags = parseTags(selection?.tags, selection?.skip_tags);
   const batches = batchesOf(selection ?? {}, hosts.length - omitted.length, !operation);
@@ -94,7 +94,8 @@ export async function loadRunSpec(
         omitted,
         tags,
         batches,
-        pending,
+        journal: entriesOf(order.pending ?? []),
+        closes: order.closes,
         isUnordered: order.pending === undefined,
         input: valueOf(errand ? { params: errand.params } : input),
         hosts: membersOf(fromJson(hosts)),

@@ -9,14 +9,16 @@
 
 import { newUlid } from "../../../lib/base/ulid.ts";
 import { Findings } from "../../destiny/finding.ts";
+import { findSelectorFault } from "../../destiny/plan/journal_entry.ts";
 import { outlineOf } from "../../destiny/plan/outline.ts";
 import { validateRunSpec } from "../../destiny/plan/run.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import type { Fleet } from "../fleet.ts";
+import { problem } from "../problem.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { maskedCopy } from "../store/incarnations.ts";
-import { readPendingTasks } from "../store/pending_tasks.ts";
+import { entriesOf, type JournalRow, readJournal } from "../store/journal.ts";
 import { jsonb } from "../store/records.ts";
 import { addRunHosts, failRunHosts, type RunOptions, type RunRow } from "../store/runs.ts";
 import { fetchSecret } from "../run_secrets.ts";
@@ -66,6 +68,17 @@ export async function validateStoredRunSpec(
   }
 }
 
+/** A push sees only the entries of its hosts. @throws if an entry to close does not exist. */
+async function readOwnJournal(sql: Queries, order: StoredRunSpec): Promise<JournalRow[]> {
+  const { pin, operation, hosts, closes = [] } = order;
+  const sids = new Set(hosts.map(({ sid }) => sid));
+  const all = await readJournal(sql, pin.name, operation?.name ?? null);
+  const rows = all.filter(({ sid }) => operation !== undefined || sids.has(sid));
+  const fault = findSelectorFault(closes, entriesOf(rows));
+  if (fault !== undefined) throw problem("validation-failed", fault);
+  return rows;
+}
+
 /** A step in the transaction that stores a new run. It may throw to reject the run. */
 export type Alongside = (sql: Queries, run: string) => Promise<unknown>;
 
@@ -92,7 +105,7 @@ export async function startRun(
   const [run, { seal }] = [newUlid(), fleet];
   await fleet.sql.begin(async (sql) => {
     await alongside(sql, run, secrets);
-    const pending = errand ? [] : await readPendingTasks(sql, pin.name, operation?.name ?? null);
+    const pending = errand || kind === "destroy" ? [] : await readOwnJournal(sql, order);
     const inheritsFrom = [...new Set(pending.map(({ run }) => run))];
     await sql`
       insert into runs (apply_id, kind, incarnation, service, scenario, ref, commit, is_dry, input,

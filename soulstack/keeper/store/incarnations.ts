@@ -8,7 +8,6 @@
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
-import { KEEPER } from "../../destiny/plan/results.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import { fromJson, toJson } from "../../destiny/value.ts";
 import { problem } from "../problem.ts";
@@ -137,15 +136,13 @@ export async function getIncarnation(
   };
 }
 
-/** Frees an incarnation for the next run. It has the status `drift` while drift or pending tasks last. */
+/** Frees an incarnation for the next run. It has the status `drift` while drift or open work lasts. */
 export async function releaseIncarnation(sql: Queries, name: string): Promise<IncarnationStatus> {
   const [row] = await sql`
     with pending as (
-      select jsonb_build_object('reason', 'Triggered tasks are pending: run the scenario again',
+      select jsonb_build_object('reason', 'The journal has open entries: run the scenario again',
         'scenario', tasks -> 0 -> 'scenario', 'apply_id', run) as details
-      from pending_tasks where incarnation = ${name} and (sid = ${KEEPER}
-        or sid in (select sid from incarnation_hosts where incarnation = ${name}))
-      limit 1)
+      from pending_tasks where incarnation = ${name} limit 1)
     update incarnations
     set status = case when coalesce(drift, (table pending)) is null then 'ready' else 'drift' end,
       status_details = coalesce(nullif(drift, '{}'), (table pending)), updated_at = now()

@@ -18,6 +18,7 @@ import taskOutput from "./008_task_output.sql" with { type: "text" };
 import drift from "./009_drift.sql" with { type: "text" };
 import resumableRequests from "./010_resumable_requests.sql" with { type: "text" };
 import pendingTasks from "./011_pending_tasks.sql" with { type: "text" };
+import checkedHosts from "./012_checked_hosts.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -33,6 +34,7 @@ export const MIGRATIONS: readonly string[] = [
   drift,
   resumableRequests,
   pendingTasks,
+  checkedHosts,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

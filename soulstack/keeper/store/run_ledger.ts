@@ -13,7 +13,7 @@ import {
   type RequestOutcome,
 } from "../ledger/ledger.ts";
 import type { Database, Queries } from "./database.ts";
-import { storePendingTasks } from "./pending_tasks.ts";
+import { storeJournal } from "./journal.ts";
 import { jsonb } from "./records.ts";
 
 /** Runs a transaction that holds the run's lease, so no other instance can take the run over. */
@@ -52,9 +52,9 @@ export function runLedger(database: Database): Ledger {
       underLease(database, lease, async (sql) => {
         await sql`update runs set sealed_secrets = ${sealed} where apply_id = ${lease.run}`;
       }),
-    plan: (lease, requests, results, pending) =>
+    plan: (lease, requests, results, journal) =>
       underLease(database, lease, async (sql) => {
-        await storePendingTasks(sql, lease.run, pending);
+        await storeJournal(sql, lease.run, journal);
         await sql`
           with planned as (
             insert into run_requests (run, sid, passage, route, digest, task_count, sealed_body,

@@ -51,7 +51,7 @@ export interface RunOptions {
   readonly keepsInput?: boolean;
   /** Whether the incarnation was unlocked, and so stays unlocked if the run reaches no host. */
   readonly wasFree?: boolean;
-  /** The runs whose pending tasks this run has taken over. */
+  /** The runs whose journal entries this run has taken over. */
   readonly inheritsFrom?: readonly string[];
   /** Of a drift check: who asked for it, and the incarnation's last run at that time. */
   readonly drift?: { readonly source: Actor["source"]; readonly lastRun: string | null };

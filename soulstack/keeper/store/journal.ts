@@ -1,31 +1,36 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Stores the triggered tasks that runs have not finished, by incarnation or pushed destiny. @module */
+/** Stores the journal of each incarnation and pushed destiny, in the table `pending_tasks`. @module */
 
-import type { PendingTask, PendingTasks } from "../../destiny/plan/pending.ts";
+import type { JournalEntry, OpenEntries } from "../../destiny/plan/journal_entry.ts";
 import type { Queries } from "./database.ts";
 import { jsonb } from "./records.ts";
 
-export type PendingRow = { run: string; sid: string; tasks: PendingTask[] };
+export type JournalRow = { run: string; sid: string; tasks: JournalEntry[] };
 
-/** Returns what the runs that have ended left pending. */
-export async function readPendingTasks(
+/** Returns what the runs that have ended left open. */
+export async function readJournal(
   sql: Queries,
   service: string,
   incarnation: string | null,
-): Promise<PendingRow[]> {
-  return await sql<PendingRow[]>`
+): Promise<JournalRow[]> {
+  return await sql<JournalRow[]>`
     select run, sid, tasks from pending_tasks
     where service = ${service} and incarnation is not distinct from ${incarnation}
       and not exists (select from runs where apply_id = run and status = 'applying')
     order by run, sid`;
 }
 
-/** Replaces the pending tasks of some hosts, including those that the run has inherited. */
-export async function storePendingTasks(
+export function entriesOf(rows: readonly JournalRow[]): OpenEntries {
+  const bySid = [...Map.groupBy(rows, ({ sid }) => sid)];
+  return new Map(bySid.map(([sid, own]) => [sid, own.flatMap(({ tasks }) => tasks)]));
+}
+
+/** Replaces the journal entries of some hosts, including those that the run has inherited. */
+export async function storeJournal(
   sql: Queries,
   run: string,
-  changes: PendingTasks,
+  changes: OpenEntries,
 ): Promise<void> {
   if (changes.size === 0) return;
   await sql`

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lists the tasks of a plan that the journal tracks, describes them for storage, and finds them
+ * again in a later run, whose sources and input may differ.
+ *
+ * @module
+ */
+
+import { memoize } from "../memoize.ts";
+import { showValue } from "../value.ts";
+import { firstMatches, identify, identifyValues, type Identity, recognize } from "./fingerprint.ts";
+import { type JournalEntry, WHOLE_RUN, type WorkKind } from "./journal_entry.ts";
+import { chainBelow, chainOf, type Entry, runsOnce } from "./outline.ts";
+import { KEEPER } from "./results.ts";
+import { View } from "./view.ts";
+
+/** A task or block with `onchanges`, `always` or `serial`. */
+export interface TrackedTask {
+  readonly kind: WorkKind;
+  readonly entry: Entry;
+  /** The tasks that open a journal entry. */
+  readonly sources: readonly Entry[];
+  /** The tasks that must succeed to close it. */
+  readonly leaves: readonly Entry[];
+  /** The registers whose changes decide which of these tasks run. */
+  readonly reads: readonly Entry[];
+}
+
+/** Returns the key of the journal entry that covers a task on a host. */
+export function ownerOf({ kind }: TrackedTask, leaf: Entry, sid: string): string {
+  return leaf.isOnKeeper ? KEEPER : kind === "onchanges" && runsOnce(leaf) ? WHOLE_RUN : sid;
+}
+
+function trackedTasksOf(entry: Entry): TrackedTask[] {
+  const { task: { onchanges, serial, action }, registers, leaves: all } = entry;
+  const track = (kind: WorkKind, sources: readonly Entry[], leaves: readonly Entry[]) => {
+    const read = new Set((kind === "serial" ? [entry] : leaves).flatMap(({ reads }) => reads))
+      .difference(new Set(leaves));
+    const reads = [...new Set([...read].flatMap(chainOf))].filter((each) =>
+      registers.get(each.task.register ?? "") === each
+    );
+    return { kind, entry, sources, leaves, reads };
+  };
+  // A later run has no failure that an `onfail` task could respond to.
+  const usual = all.filter(({ onfail }) => onfail.length === 0);
+  const tracked: TrackedTask[] = [];
+  if (onchanges.length > 0) {
+    const sources = onchanges.flatMap((name) => registers.get(name)?.leaves ?? []);
+    tracked.push(track("onchanges", sources, usual));
+  }
+  if (serial !== undefined) tracked.push(track("serial", usual, usual));
+  if (action.kind === "block" && action.always !== undefined) {
+    const body = all.filter((leaf) => chainOf(leaf).every((each) => each.cleanup?.block !== entry));
+    const always = all.slice(body.length).filter((leaf) =>
+      chainBelow(entry, leaf).every(({ task }) => task.onfail.length === 0)
+    );
+    tracked.push(track("always", body, always));
+  }
+  return tracked;
+}
+
+function applicationOf(entry: Entry | undefined): Entry | undefined {
+  return chainOf(entry).find(({ task }) => task.action.kind === "apply");
+}
+
+function destinyOf(application: Entry | undefined): string {
+  return application?.task.action.kind === "apply" ? application.task.action.name : "";
+}
+
+/** An edit rarely changes the names, the parameters and the triggers of a task at once. */
+function fieldsOf({ entry, leaves }: TrackedTask): string[] {
+  return [...new Set(leaves.flatMap((leaf) => chainBelow(entry.parent, leaf)))].flatMap((each) =>
+    [["name"], ["onchanges"], ["module", "params", "apply", "loop", "vars", "when", "where", "on"]]
+      .flatMap((keys) => {
+        const values = keys.map((key) => each.task.node.get(key)?.value ?? null);
+        return values.some(Boolean) ? showValue(values) : [];
+      })
+  );
+}
+
+function labelOf({ entry: { parent, task: { name, onchanges } } }: TrackedTask) {
+  const application = applicationOf(parent);
+  const within = application ? `${destinyOf(application)}: ${application.task.name}` : "";
+  return { within, name, onchanges: onchanges.toSorted().join() };
+}
+
+export class TrackedTasks {
+  readonly all: readonly TrackedTask[];
+  readonly #view: View;
+  readonly #scenario: string;
+  readonly #identities = new Map<TrackedTask, Identity | undefined>();
+  readonly #inputsOn = memoize(Infinity, (owner) => this.#identifyInputs(owner));
+
+  constructor(view: View) {
+    const { what, leaves } = view.plan;
+    [this.#view, this.#scenario] = [view, "scenario" in what ? what.scenario.name : what.name];
+    this.all = [...new Set(leaves.flatMap(chainOf))].flatMap(trackedTasksOf);
+    for (const inUnit of Map.groupBy(this.all, ({ entry }) => entry.registers).values()) {
+      for (const siblings of Map.groupBy(inUnit, ({ kind }) => kind).values()) {
+        const identities = identify(siblings.map(fieldsOf), (count) => count === 1);
+        siblings.forEach((each, index) => this.#identities.set(each, identities[index]));
+      }
+    }
+  }
+
+  /** Returns the fields of a journal entry that say what it acts on. */
+  describe(tracked: TrackedTask, owner: string): JournalEntry {
+    const [task, input] = [this.#identities.get(tracked), this.#inputOf(tracked, owner)];
+    return {
+      kind: tracked.kind,
+      scenario: this.#scenario,
+      ...labelOf(tracked),
+      ...task && { task: task.fingerprint },
+      ...input && { input: input.fingerprint },
+    };
+  }
+
+  /** Returns the tasks that a stored entry stands for. */
+  find(stored: JournalEntry, owner: string): TrackedTask[] {
+    const { kind = "onchanges", scenario, within, task, input } = stored;
+    const { what } = this.#view.plan;
+    const ofKind = this.all.filter((each) =>
+      each.kind === kind && destinyOf(applicationOf(each.entry.parent)) === within.split(":")[0]
+    );
+    const candidates = input ? recognize(input, ofKind, (e) => this.#inputOf(e, owner)) : ofKind;
+    const hasSame = (...keys: ("within" | "name" | "onchanges")[]) => (each: TrackedTask) =>
+      keys.every((key) => labelOf(each)[key] === stored[key]);
+    const isEqual = (each: TrackedTask) =>
+      this.#identities.get(each)?.whole === task?.split(" ")[0];
+    const hasLabel = hasSame("within", "name", "onchanges");
+    if (scenario !== this.#scenario && "service" in what && what.service.scenarios.has(scenario)) {
+      return firstMatches(candidates, [
+        isEqual,
+        (each) => hasLabel(each) && each.entry.task.node.get("name") !== undefined,
+      ]);
+    }
+    return task?.includes(" ")
+      ? recognize(task, candidates, (each) => this.#identities.get(each))
+      : firstMatches(candidates, [isEqual, hasLabel, hasSame("name"), hasSame("onchanges")]);
+  }
+
+  #inputOf({ entry }: TrackedTask, owner: string): Identity | undefined {
+    const application = applicationOf(entry);
+    return application && this.#inputsOn(owner).get(application);
+  }
+
+  /** Uses a view without results, so that an input has one identity throughout a run. */
+  #identifyInputs(owner: string): Map<Entry, Identity | undefined> {
+    const { plan } = this.#view;
+    const [view, sid] = [new View(plan), owner === WHOLE_RUN ? KEEPER : owner];
+    const applications = new Set(this.all.flatMap(({ entry }) => applicationOf(entry) ?? []));
+    return new Map([...Map.groupBy(applications, destinyOf).values()].flatMap((siblings) => {
+      const identities = identifyValues(
+        siblings.map((each) =>
+          plan.secrets.maskValue({ ...view.knownInputOf(each, sid), "": each.task.name })
+        ),
+      );
+      return siblings.map((each, index) => [each, identities[index]] as const);
+    }));
+  }
+}
