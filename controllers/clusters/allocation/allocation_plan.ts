@@ -32,13 +32,7 @@ import {
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import {
-  countsAgainstLimit,
-  type DepartureFacts,
-  isHeld,
-  leaveLimit,
-  planDepartures,
-} from "./departures.ts";
+import { type DepartureFacts, isHeld, planDepartures } from "./departures.ts";
 import { inLeavingOrder, type SetMember } from "./members.ts";
 import type { NodeMarks } from "./node_port.ts";
 import { countedMembers, isReplaced, replacementReason, replacementsOf } from "./replacements.ts";
@@ -239,7 +233,7 @@ function relabellingOf(set: SetResource, { members, unsettledMs }: AllocationFac
   };
 }
 
-/** A machine is chosen only when the delete strategy lets it leave. */
+/** The whole surplus is chosen at once. A hold delays a removal, but never its recording. */
 function shrinking(set: SetResource, { members, misfits, hold }: AllocationFacts): NodeChange[] {
   const chosen = replacementsOf(members).filter((each) => isReplaced(set, each, members)).map((
     { old },
@@ -249,18 +243,11 @@ function shrinking(set: SetResource, { members, misfits, hold }: AllocationFacts
     ? 0
     : Math.max(0, holders.length - sizeOf(set));
   const movable = surplus === 0 ? [] : holders.filter(({ isLocked }) => !isLocked);
-  let busy =
-    members.filter(({ membership, isConnected }) => membership !== "staying" && isConnected)
-      .length;
-  for (const member of inLeavingOrder(set, movable, misfits).slice(0, surplus)) {
-    if (countsAgainstLimit(set, member) && busy >= leaveLimit(set)) continue;
-    if (member.isConnected) busy++;
-    chosen.push(member);
-  }
-  return chosen.filter((member) => !isHeld(member, { hold })).map((member) => ({
-    kind: "remove",
-    ...surplus > 0 ? annotating(member, ANNOTATION_SCALED_DOWN) : { node: member.node },
-  }));
+  return [
+    ...chosen.filter((member) => !isHeld(member, { hold })).map(({ node }) => ({ node })),
+    ...inLeavingOrder(set, movable, misfits).slice(0, surplus)
+      .map((member) => annotating(member, ANNOTATION_SCALED_DOWN)),
+  ].map((change) => ({ kind: "remove", ...change }));
 }
 
 function growing(set: SetResource, { members, supply, taken }: AllocationFacts): NodeChange[] {

@@ -336,3 +336,17 @@ Deno.test("a set takes back no machine that a user has released", async () => {
   await harness.update(MachineSet, "w", sized(2));
   deepStrictEqual(await idsOf(harness), ["m1", "m3"]);
 });
+
+Deno.test("a paused set records its whole surplus at once, and starts no removal", async () => {
+  await using harness = await prepare(["m1", "m2", "m3"]);
+  await harness.create(MachineSet, "w", sized(3), { labels: WORKERS });
+  await harness.create(ClusterMaintenance, "c", { pause: {} });
+  await run(harness);
+  for (const id of ["m1", "m2", "m3"]) {
+    await bringUp(harness, id);
+    await harness.update(MachineSetNode, id, {}, { finalizers: ["test"] });
+  }
+  await harness.update(MachineSet, "w", { ...sized(1), deleteStrategy: 1 });
+  deepStrictEqual(await idsOf(harness), ["m1"]);
+  deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
+});
