@@ -44,6 +44,7 @@ import {
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 
 type RequestSet = Resource<typeof MachineRequestSet>;
 
@@ -51,13 +52,21 @@ const INPUTS = {
   requests: quiet(many(MachineRequest, LABEL_MACHINE_REQUEST_SET)),
   statuses: quiet(many(MachineRequestStatus, LABEL_MACHINE_REQUEST_SET)),
   machines: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST_SET),
-  nodes: lookup(MachineSetNode),
+  nodes: lookup(MachineSetNode, ClusterMachine),
   secret: named(ProviderJoinConfig, ({ spec }: RequestSet) => spec.providerId),
   secrets: unread(every(ProviderJoinConfig)),
 };
 
 /** Ordered from the first to be removed to the last. */
-const PROGRESS_ORDER = ["failed", "pending", "made", "released", "joined", "used"] as const;
+const PROGRESS_ORDER = [
+  "failed",
+  "pending",
+  "made",
+  "released",
+  "joined",
+  "leaving",
+  "used",
+] as const;
 
 interface RequestProgress {
   readonly request: Resource<typeof MachineRequest>;
@@ -67,7 +76,7 @@ interface RequestProgress {
 interface RequestsFacts extends FactsOf<typeof INPUTS> {
   readonly running: readonly RequestProgress[];
   readonly salt: string;
-  /** A machine was just released, so the desired count may be about to decrease. */
+  /** A machine has just begun to leave, so the desired count may be about to decrease. */
   readonly isSettling: boolean;
 }
 
@@ -86,7 +95,7 @@ export function machineRequestController(
       running: await gatherProgress(inputs, reader),
       salt: newUuid(),
       isSettling: inputs.machines.some(({ metadata: { labels, updated } }) =>
-        LABEL_RELEASED in labels &&
+        (LABEL_RELEASED in labels || labels[LABEL_REQUEST_IN_USE] === "leaving") &&
         Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS
       ),
     }),
@@ -99,19 +108,25 @@ async function gatherProgress(
   reader: ReaderOf<typeof INPUTS>,
 ): Promise<RequestProgress[]> {
   const known = new Map<string | undefined, RequestProgress["progress"]>();
+  const findUse = async (machine: string): Promise<"used" | "leaving" | undefined> => {
+    if ((await reader.find(MachineSetNode, machine))?.metadata.phase === "running") return "used";
+    const member = await reader.find(ClusterMachine, machine);
+    return member?.metadata.phase === "running" ? "leaving" : undefined;
+  };
   for (const { metadata: { id }, spec } of statuses) {
     // Only the status links the request to a machine that was deleted and has joined again.
-    const node = await reader.find(MachineSetNode, spec.id.toLowerCase());
-    if (node?.metadata.phase === "running") known.set(id, "used");
+    const use = await findUse(spec.id.toLowerCase());
+    if (use !== undefined) known.set(id, use);
     else if (spec.stage === Stage.PROVISIONED) known.set(id, "made");
     else if (spec.stage === Stage.FAILED || spec.error !== "") known.set(id, "failed");
   }
   for (const { metadata: { id, labels } } of machines) {
     const request = labels[LABEL_MACHINE_REQUEST];
     // The label lags behind the MachineSetNode.
-    const isUsed = known.get(request) === "used" || LABEL_REQUEST_IN_USE in labels ||
-      (await reader.find(MachineSetNode, id))?.metadata.phase === "running";
-    known.set(request, isUsed ? "used" : LABEL_RELEASED in labels ? "released" : "joined");
+    const labelled = LABEL_REQUEST_IN_USE in labels && (labels[LABEL_REQUEST_IN_USE] || "used");
+    const uses = [known.get(request), labelled, await findUse(id)];
+    const use = (["used", "leaving"] as const).find((each) => uses.includes(each));
+    known.set(request, use ?? (LABEL_RELEASED in labels ? "released" : "joined"));
   }
   return requests.filter(({ metadata }) => metadata.phase === "running" && metadata.owner !== "")
     .map((request) => ({ request, progress: known.get(request.metadata.id) ?? "pending" }));
@@ -121,23 +136,26 @@ function planMachineRequests(
   set: RequestSet,
   { running, salt, secret, isSettling }: RequestsFacts,
 ): PlanMany<typeof MachineRequest> {
-  const { $typeName: _, providerId, machineCount, ...fields } = set.spec;
+  const { $typeName: _, providerId, machineCount: size, ...fields } = set.spec;
   const spec = create(MachineRequest.schema, fields);
   const isOfMachineSet = set.metadata.owner !== "";
+  // A removal that can be canceled keeps its request, while the machine set gets another machine.
+  const machineCount = size +
+    running.filter(({ progress }) => isOfMachineSet && progress === "leaving").length;
   const useful = running.filter(({ request, progress }) => {
     if (progress === "released") return !isOfMachineSet;
     // After the user corrects the set's spec, requests without a machine are created again.
-    return progress === "used" || progress === "joined" ||
+    return isInCluster(progress) || progress === "joined" ||
       request.metadata.labels[LABEL_INFRA_PROVIDER_ID] === providerId &&
         equals(MachineRequest.schema, request.spec, spec);
   }).sort(byKeepPriority);
   // A machine set that lacks machines may be allocating any joined machine right now, so keep
   // those.
   const isChoosing = isOfMachineSet &&
-    useful.filter(({ progress }) => progress === "used").length < machineCount;
+    useful.filter(({ progress }) => isInCluster(progress)).length < machineCount;
   const outputs = new Map<string, Desired<typeof MachineRequest>>();
   for (const [at, { request, progress }] of useful.entries()) {
-    if (at >= machineCount && progress !== "used" && !(isChoosing && progress === "joined")) {
+    if (at >= machineCount && !isInCluster(progress) && !(isChoosing && progress === "joined")) {
       continue;
     }
     const { id, labels, annotations } = request.metadata;
@@ -171,6 +189,10 @@ function planMachineRequests(
     if (!outputs.has(id)) outputs.set(id, { spec, labels });
   }
   return { kind: "write", outputs };
+}
+
+function isInCluster(progress: RequestProgress["progress"]): boolean {
+  return progress === "used" || progress === "leaving";
 }
 
 function byKeepPriority(left: RequestProgress, right: RequestProgress): number {

@@ -4,6 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_RELEASED,
@@ -16,6 +17,9 @@ import {
   MachineRequestStatus,
 } from "../../../resources/provider/machine_request.ts";
 import { machineRequestController } from "./machine_request.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { registrationController } from "./registration.ts";
 
 const ORDER = { providerId: "p", talosVersion: "1.12.11" };
 const SET = `Pool_${"x".repeat(70)}`;
@@ -109,4 +113,29 @@ Deno.test("a spec change does not destroy a member known only from its request s
   await run.harness.create(MachineRequestStatus, run.pending, { id: "ABC" }, { labels: OF_SET });
   await run.harness.update(MachineRequestSet, SET, { ...ORDER, talosVersion: "1.13.0" });
   deepStrictEqual(await running(run.harness), [run.pending, run.used]);
+});
+
+Deno.test("a leaving machine keeps its request until its removal is irreversible", async () => {
+  await using harness = startHarness(
+    registrationController(),
+    machineRequestController({
+      newUuid: () => crypto.randomUUID(),
+      clock: { nowMs: () => Infinity },
+    }),
+  );
+  await harness.create(ProviderJoinConfig, "p", {});
+  await harness.create(MachineRequestSet, SET, { ...ORDER, machineCount: 1 }, { owner: "set" });
+  const [request = ""] = await running(harness);
+  await harness.create(MachineSetNode, "m", {});
+  await harness.create(ClusterMachine, "m", {});
+  await harness.create(Link, "m", {}, {
+    labels: { ...OF_SET, [LABEL_MACHINE_REQUEST]: request, [LABEL_INFRA_PROVIDER_ID]: "p" },
+  });
+  deepStrictEqual(await running(harness), [request]);
+  await harness.teardown(MachineSetNode, "m");
+  strictEqual((await running(harness)).length, 2, "a spare is requested");
+  await harness.update(MachineRequestSet, SET, { ...ORDER, machineCount: 0 });
+  deepStrictEqual(await running(harness), [request]);
+  await harness.teardown(ClusterMachine, "m");
+  deepStrictEqual(await running(harness), []);
 });

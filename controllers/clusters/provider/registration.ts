@@ -20,6 +20,7 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { originLabels } from "../../machines/inventory/provider_labels.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 
 export function registrationController(): Controller {
   return defineController({
@@ -27,13 +28,13 @@ export function registrationController(): Controller {
     primary: Link,
     inputs: {
       node: one(MachineSetNode),
-
+      member: one(ClusterMachine),
       current: quiet(one(InfraMachineRegistration)),
     },
     // With `outputs`, machines without a provider get neither a finalizer nor a reason.
     outputs: InfraMachineRegistration,
     keepsPrimary: false,
-    plan: ({ metadata }, { node, current }): PlanMany<typeof InfraMachineRegistration> => {
+    plan: ({ metadata }, { node, member, current }): PlanMany<typeof InfraMachineRegistration> => {
       if (!(LABEL_INFRA_PROVIDER_ID in metadata.labels)) {
         return { kind: "write", outputs: new Map() };
       }
@@ -43,6 +44,9 @@ export function registrationController(): Controller {
         (LABEL_REQUEST_IN_USE in before || LABEL_RELEASED in before);
       if (node?.metadata.phase === "running") {
         labels[LABEL_REQUEST_IN_USE] = "";
+      } else if (member?.metadata.phase === "running") {
+        // The ClusterMachine lasts until the first irreversible step of the removal.
+        labels[LABEL_REQUEST_IN_USE] = "leaving";
       } else if (wasUsed) labels[LABEL_RELEASED] = "";
       return { kind: "write", outputs: new Map([[metadata.id, { spec: {}, labels }]]) };
     },
