@@ -10,7 +10,7 @@ import { sh } from "../../lib/base/shell.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { type FactsOf, one, parent, quiet } from "../../lib/cosi/inputs.ts";
 import { type Plan, wait } from "../../lib/cosi/plan.ts";
-import { refOf, type Resource } from "../../lib/cosi/resource.ts";
+import { instantMs, refOf, type Resource } from "../../lib/cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -45,6 +45,7 @@ import { kubernetesOfMachine, ROLLOUT_VERSIONS } from "../kubernetes/upgrade/des
 import type { TeardownPort } from "../shared/teardown_port.ts";
 import { whyNotStarted } from "../machines/inventory/static_machine.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -69,9 +70,12 @@ export type ClusterMachineFacts = FactsOf<typeof INPUTS> & {
 /** The interval at which a waiting machine refreshes its reason, in ms. */
 const REQUEUE_MS = 5_000;
 
+/** `omnictl` creates a NodeForceDestroyRequest right before it deletes the node; it has this long, in ms. */
+const EARLY_RELEASE_MS = 10_000;
+
 /** Creates the controller. The machine is reset before its MachineSetNode can be destroyed. */
 export function clusterMachineController(
-  { teardown }: { readonly teardown: TeardownPort },
+  { teardown, clock }: { readonly teardown: TeardownPort; readonly clock: Pick<Clock, "nowMs"> },
 ): Controller {
   return defineController({
     name: "cluster.ClusterMachineController",
@@ -79,7 +83,18 @@ export function clusterMachineController(
     inputs: { ...INPUTS, credentials: parent(TalosConfig, LABEL_CLUSTER) },
     output: ClusterMachine,
     plansTeardown: true,
-    plan: planClusterMachine,
+    gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
+    plan: (node, facts): Plan<typeof ClusterMachine, "discardRelease"> => {
+      const { forced, current, nowMs } = facts;
+      const plan = planClusterMachine(node, facts);
+      const isEarly = [forced, node, current].every((each) => each?.metadata.phase === "running");
+      if (!isEarly || plan.kind !== "write") return plan;
+      // The release of a machine that stays would skip the guards of its next removal.
+      const leftMs = EARLY_RELEASE_MS - Math.abs(nowMs - instantMs(forced?.metadata.created));
+      return leftMs > 0 ? { ...plan, retryAfterMs: leftMs } : { ...plan, action: "discardRelease" };
+    },
+    act: ({ metadata: { id } }, _action, { signal }) =>
+      teardown.tearDown(NodeForceDestroyRequest, [id], { signal }),
     // A force request applies to one removal only: the machine may join a cluster again.
     finalize: ({ metadata: { id } }, { signal }) =>
       teardown.tearDown(NodeForceDestroyRequest, [id], { signal }),

@@ -51,7 +51,7 @@ const USER_TYPES: readonly ResourceType[] = [
   NodeForceDestroyRequest,
 ];
 
-function startClusterHarness() {
+function startClusterHarness(nowMs = Date.now) {
   const teardown: TeardownPort = {
     tearDown: async (type, ids) => {
       for (const id of ids) {
@@ -64,7 +64,7 @@ function startClusterHarness() {
     clusterSecretsController({
       clock: { nowMs: () => Date.now(), sleep: () => Promise.resolve() },
     }),
-    clusterMachineController({ teardown }),
+    clusterMachineController({ teardown, clock: { nowMs } }),
     machineSetStatusController({ teardown }),
     clusterStatusController({ teardown }),
     clusterDestroyStatusController(),
@@ -193,6 +193,20 @@ Deno.test("a forced removal is not forced again when the machine comes back", as
   await harness.teardown(MachineSetNode, NODE);
   await harness.eventuallyGone(MachineSetNode, NODE);
   await harness.eventuallyGone(NodeForceDestroyRequest, NODE);
+});
+
+Deno.test("the release of a staying machine lasts long enough for omnictl, and then expires", async () => {
+  let nowMs = Date.now();
+  await using harness = startClusterHarness(() => nowMs);
+  await createCluster(harness);
+  nowMs = Date.now();
+  await harness.create(NodeForceDestroyRequest, NODE, {});
+  await harness.settled();
+  strictEqual((await harness.find(NodeForceDestroyRequest, NODE))?.metadata.phase, "running");
+  nowMs += 60_000;
+  await harness.restart();
+  await harness.eventuallyGone(NodeForceDestroyRequest, NODE);
+  strictEqual((await harness.find(ClusterMachine, NODE))?.metadata.phase, "running");
 });
 
 Deno.test("a machine whose node is removed stays until its set lets it leave", async () => {
