@@ -58,7 +58,7 @@ export const LABEL_FROM_CLASS = "omni.sidero.dev/managed-by-machine-set-node-con
 export const ANNOTATION_REPLACE = "batuta.altlinux.org/replace";
 /** On a MachineSetNode: the UUID of the machine that it replaces. */
 export const ANNOTATION_REPLACES = "batuta.altlinux.org/replaces";
-/** On a MachineSetNode that is being deleted: its set has shrunk, and takes it back if it grows. */
+/** On a MachineSetNode that is being deleted: its set takes it back if it grows beyond this size. */
 export const ANNOTATION_SCALED_DOWN = "batuta.altlinux.org/scaled-down";
 /** On a MachineSetNode that is being deleted: its removal may start, and can still be canceled. */
 export const ANNOTATION_MAY_DRAIN = "batuta.altlinux.org/may-drain";

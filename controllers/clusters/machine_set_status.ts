@@ -26,7 +26,6 @@ import {
   MachinePendingUpdate,
 } from "../../resources/config/machine_config.ts";
 import {
-  ANNOTATION_REPLACES,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -38,7 +37,7 @@ import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgra
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { awaitingGate } from "../safety/rollout/awaiting_gate.ts";
 import { clusterLockOf, machineLockOf } from "../safety/rollout/slot_state.ts";
-import { allocationOf, sizeOf } from "../../resources/cluster/set_allocation.ts";
+import { allocationOf, countedNodes, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "../shared/listed.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";
 
@@ -153,7 +152,7 @@ export function planMachineSetStatus(
   const isLacking = (allocation?.spec.missing ?? 1) > 0;
   const isGrowing = isEmpty && machines.length === 0 || sizeOf(set) === Infinity && isLacking ||
     requested.length < wanted ||
-    requested.some(({ metadata }) => ANNOTATION_REPLACES in metadata.annotations);
+    countedNodes(nodes.map(({ metadata }) => metadata)).length < requested.length;
   const phase = isGrowing
     ? MachineSetPhase.ScalingUp
     : nodes.length > wanted

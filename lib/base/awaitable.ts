@@ -14,3 +14,10 @@ export type Awaitable<T> = T | Promise<T>;
 export function andThen<A, B>(value: Awaitable<A>, next: (value: A) => Awaitable<B>): Awaitable<B> {
   return value instanceof Promise ? value.then(next) : next(value);
 }
+
+/** Throws the first failure only when all work has ended, so that none outlasts a lock. */
+export async function allFinished(work: readonly Promise<unknown>[]): Promise<void> {
+  for (const result of await Promise.allSettled(work)) {
+    if (result.status === "rejected") throw result.reason;
+  }
+}

@@ -63,13 +63,19 @@ export const checkClusterProtection: Rule<typeof ClusterSpecSchema> = (change, r
   }
 };
 
-/** The rule of a MachineSet: the control plane may be neither deleted nor scaled to zero. */
+/** The rule of a MachineSet: a protected control plane is not deleted, and none is scaled to zero. */
 export const checkSetProtection: Rule<typeof MachineSetSpecSchema> = (change, refuse, context) => {
   const { metadata: { labels }, stored } = change;
   if (stored?.metadata.phase !== "running" || !(LABEL_CONTROL_PLANE_ROLE in labels)) return;
   const isEmptied = allocationOf(change) !== undefined && sizeOf(change) === 0 &&
     (allocationOf(stored) === undefined || sizeOf(stored) > 0);
-  if (isWrite(change) && !isEmptied) return;
+  if (isEmptied) {
+    refuse(
+      "the control plane",
+      'must keep at least 1 machine; to delete the cluster, use "batuta ctl cluster delete"',
+    );
+  }
+  if (isWrite(change)) return;
   const subject = "the control plane must stay, because cluster";
   refuseIfProtected(labels[LABEL_CLUSTER] ?? "", subject, refuse, context);
 };

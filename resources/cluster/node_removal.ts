@@ -14,6 +14,7 @@ import {
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
   ANNOTATION_SCALED_DOWN,
 } from "../labels.ts";
 import { MachineSetNode } from "./machine_set.ts";
@@ -49,8 +50,21 @@ export function cancelsRemoval(stored: Metadata | undefined, update: Metadata): 
 
 /** The metadata of the update that keeps a machine in its set. */
 export function withoutRemoval(node: Metadata): Metadata {
-  const annotations = Object.entries(node.annotations).filter(([key]) =>
-    key !== ANNOTATION_REPLACE && !REMOVAL_ANNOTATIONS.includes(key)
-  );
+  const dropped = [ANNOTATION_REPLACE, ...REMOVAL_ANNOTATIONS];
+  // A successor that was removed returns as an ordinary member.
+  if (node.phase !== "running") dropped.push(ANNOTATION_REPLACES);
+  const annotations = Object.entries(node.annotations).filter(([key]) => !dropped.includes(key));
   return { ...node, phase: "running", annotations: Object.fromEntries(annotations) };
+}
+
+/** The metadata of the update that removes a machine, unless its set grows beyond `size` in time. */
+export function scaledDown(node: Metadata, size: number): Metadata {
+  const annotations = { ...node.annotations, [ANNOTATION_SCALED_DOWN]: String(size) };
+  return { ...node, phase: "tearingDown", annotations };
+}
+
+/** Whether a release before 0.4.0 has admitted the removal, which made it final before its guards. */
+export function wasFinalAtOnce({ phase, annotations }: Metadata): boolean {
+  return phase === "tearingDown" && ANNOTATION_MAY_LEAVE in annotations &&
+    !(ANNOTATION_MAY_DRAIN in annotations);
 }

@@ -2,11 +2,11 @@
 
 /** The instances of an autoscaled machine set: its machines, and the machines that it waits for. @module */
 
-import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import { instantMs, type Resource, type ResourceType } from "../../lib/cosi/resource.ts";
 import { ClusterMachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import type { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
-import { sizeOf } from "../cluster/set_allocation.ts";
-import { ANNOTATION_LEAVE_FIRST, LABEL_MACHINE_SET } from "../labels.ts";
+import { surplusOf } from "../cluster/set_allocation.ts";
+import { LABEL_MACHINE_SET } from "../labels.ts";
 import type { ClusterMachineRequestStatus } from "./machine_request.ts";
 
 /** A machine of a set, or a machine request that is still being provisioned. */
@@ -31,22 +31,23 @@ export function instancesOf(
   const awaited = requests.filter(isOwn).filter(({ spec }) =>
     !taken.has(spec.machineUuid) && spec.stage !== Stage.DEPROVISIONING
   );
-  // A removal mark is stale if the set grew again before the machine left.
-  const hasSurplus =
-    own.filter(({ phase }) => phase === "running").length + awaited.length > sizeOf(set);
-  const marked = new Set(
-    hasSurplus ? set.metadata.annotations[ANNOTATION_LEAVE_FIRST]?.split(/[\s,]+/) : [],
+  // Requests above the size are about to be deleted: failed ones first, then the newest.
+  const hasFailed = ({ spec }: typeof awaited[number]) => Number(spec.stage === Stage.FAILED);
+  const excess = new Set(
+    awaited.toSorted((a, b) =>
+      hasFailed(a) - hasFailed(b) || instantMs(a.metadata.created) - instantMs(b.metadata.created)
+    ).slice(Math.max(0, -surplusOf(set, own))).map(({ metadata }) => metadata.id),
   );
   return [
     ...own.map(({ id, phase }) => ({
       id,
       isMachine: true,
-      isLeaving: phase !== "running" || marked.has(id),
+      isLeaving: phase !== "running",
     })),
     ...awaited.map(({ metadata: { id }, spec }) => ({
       id,
       isMachine: false,
-      isLeaving: marked.has(id),
+      isLeaving: excess.has(id),
       error: spec.stage === Stage.FAILED ? spec.error : "",
     })),
   ];

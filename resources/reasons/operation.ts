@@ -12,6 +12,16 @@ export const OperationReason = defineReasons({
     description: "A machine set is adding, removing or replacing machines.",
     nextStep: "Batuta continues automatically.",
   },
+  MachineSetOversized: {
+    severity: "actionRequired",
+    message: (locked: string) =>
+      "no machine is named for removal" +
+      (locked && `, and locked machines cannot be removed: ${locked}`),
+    description:
+      "A machine set has more machines than its size. They were locked when it shrank, or an older release had not chosen any yet. Batuta does not choose one later.",
+    nextStep:
+      "Name the machines with `batuta ctl cluster scale --remove`, after unlocking them, or raise the size of the machine set.",
+  },
   NotEnoughMachines: {
     severity: "blocked",
     message: (detail: string) => detail,
@@ -22,9 +32,8 @@ export const OperationReason = defineReasons({
   },
   WaitingToLeave: {
     severity: "progress",
-    message: (busy = "") =>
-      "waiting to leave the cluster" + (busy && `: the delete strategy lets ${busy} leave first`),
-    description: "The delete strategy of the machine set limits how many machines leave at once.",
+    message: (busy = "") => "waiting to leave the cluster" + (busy && `: ${busy} must leave first`),
+    description: "Control planes leave their cluster one at a time.",
     nextStep: "Batuta continues when the other machines have left.",
   },
   WaitingForControlPlaneHandover: {

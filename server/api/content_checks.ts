@@ -16,7 +16,7 @@ import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../lib/cosi/resource.ts";
 import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
-import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { parseGitUrl, parseHostKeys } from "../../adapters/git/remote.ts";
 import { celProblem } from "../../lib/lang/cel/check.ts";
 import { checkLastControlPlane } from "../../resources/cluster/deletion_protection.ts";
@@ -24,7 +24,7 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { checkChange } from "../../resources/rulebook.ts";
-import { isWrite, type RuleContext } from "../../resources/rules.ts";
+import { isWrite, lookupsOf, type RuleContext } from "../../resources/rules.ts";
 import { isPublicCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
@@ -76,14 +76,8 @@ export function createContentChecks(
     types.filter(({ access }) => typeof access === "object").map((type) => [type.type, type]),
   );
   const context: RuleContext = {
-    find: (type, id) => peekResource(state, type, id),
+    ...lookupsOf(state, committed),
     findCommitted: (type, id) => peekResource(committed, type, id),
-    isLeaving({ namespace, type }, id) {
-      const ref: Ref = { namespace, type, id };
-      return state.peek(ref)?.metadata.phase === "tearingDown" ||
-        committed.isRemovalPending?.(ref) === true;
-    },
-    list: (type, labels) => listResources(state, type, labels),
     decompress,
     faultsBySchema: validateBySchema,
     problemOf: {

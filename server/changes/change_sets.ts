@@ -43,6 +43,7 @@ import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
+import { withResizes } from "./resizes.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {
   /** Replaces `extendPolicy` before a write, for checks that call other systems. */
@@ -103,7 +104,9 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   return {
     plan: (changes, requester) =>
       inTurn(requester, async () => {
-        const trial = await tryChanges(options, changes, requester, tryAs(requester));
+        const trial = await tryChanges(options, changes, requester, tryAs(requester)).then(
+          withResizes,
+        );
         const plan = planOf(trial, replyOf(trial, await predict(trial)));
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
@@ -139,7 +142,9 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
     async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
       const { plan, ...writes } = await inTurn(requester, async () => {
         const checks = { ...options, ...extendPolicy && { extendPolicy } };
-        const trial = await tryChanges(checks, changes, requester, tryAs(requester));
+        const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
+          withResizes,
+        );
         const predicted = force && fingerprint === "" ? undefined : await predict(trial);
         const { steps, deletions } = trial;
         return { plan: planOf(trial, replyOf(trial, predicted)), steps, deletions };

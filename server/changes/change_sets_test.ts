@@ -172,11 +172,14 @@ Deno.test("deletion protection refuses every way to lose the control plane", asy
     "",
   );
   const empty = { machineAllocation: { name: "class", machineCount: 0 } };
+  match(
+    await refusalOf(put(MachineSet, planes, { spec: empty, labels: CONTROL_PLANE })),
+    /at least 1 machine/,
+  );
   for (
     const changes of [
       [remove(Cluster, "a")],
       [remove(MachineSet, planes)],
-      [put(MachineSet, planes, { spec: empty, labels: CONTROL_PLANE })],
       [remove(MachineSetNode, second), remove(MachineSetNode, MACHINE)],
       [cluster("a")],
     ]

@@ -66,10 +66,11 @@ function fingerprintOf({ steps }: Trial, { actions, installDisks }: PreviewReply
         ? draft.metadata.version
         : draft.protoSpec.toBase64(),
     ];
-  for (const { ref: { namespace, type, id }, replaced, draft } of steps) {
+  for (const { ref: { namespace, type, id }, replaced, draft, resize } of steps) {
     // A client adds the acknowledgements after it has shown the plan.
     if (type === RiskAcknowledgement.type) continue;
     hash.update(JSON.stringify([namespace, type, id, contentOf(replaced), contentOf(draft)]));
+    if (resize) hash.update(JSON.stringify([resize.leaving.toSorted(), resize.returning]));
   }
   for (const { weight, ref, count, machines } of actions) {
     if (weight !== Weight.DATA_LOSS) continue;

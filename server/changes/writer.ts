@@ -11,7 +11,7 @@
  */
 
 import type { Clock } from "../../lib/base/clock.ts";
-import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { CodedError, codeOf, detailOf } from "../../lib/base/errors.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import type { Phase, Ref, ResourceType } from "../../lib/cosi/resource.ts";
@@ -28,6 +28,7 @@ import type { Requester, Step, Trial } from "../view/preview/trial.ts";
 import { isDecryptedSecret, writeSecret } from "./secret_steps.ts";
 import type { SecretRecords } from "./secrets.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
+import { writeResize } from "./resizes.ts";
 
 export interface WriterOptions extends SecretRecords {
   readonly state: StateCore;
@@ -98,19 +99,23 @@ function changedMeanwhile(ref: Ref): CodedError {
 }
 
 async function writeAll(run: Run, steps: readonly Step[]): Promise<WriteResult> {
-  const written: number[] = [];
+  const written: Step[] = [];
   let failure: Problem | undefined;
   while (failure === undefined && written.length < steps.length) {
     const batch = batchAt(steps, written.length);
     const results = await Promise.allSettled(await submitBatch(run, batch));
-    for (const [at, { index }] of batch.slice(0, results.length).entries()) {
+    for (const [at, step] of batch.slice(0, results.length).entries()) {
       const result = results[at];
-      if (result?.status !== "rejected") written.push(index);
-      else if (result.reason instanceof CodedError) failure ??= problemOf(index, result.reason);
-      else throw result.reason;
+      if (result?.status !== "rejected" || detailOf(result.reason, "isPartial")) written.push(step);
+      if (result?.status !== "rejected") continue;
+      if (!(result.reason instanceof CodedError)) throw result.reason;
+      failure ??= problemOf(step.index, result.reason);
     }
   }
-  return { written: written.sort((a, b) => a - b), ...failure && { failure } };
+  const indexes = written.flatMap((step) => [step, ...step.resize?.merged ?? []]).map(({ index }) =>
+    index
+  );
+  return { written: indexes.sort((a, b) => a - b), ...failure && { failure } };
 }
 
 /** The next steps that can share a commit, which holds one change of each resource. */
@@ -136,7 +141,7 @@ async function submitBatch(run: Run, batch: readonly Step[]): Promise<Promise<vo
   };
   await Promise.try(async () => {
     for (const step of batch.length > 1 ? batch : []) {
-      if (awaitsOwnDeletion(run, step)) break;
+      if (awaitsOwnDeletion(run, step) || step.resize !== undefined) break;
       await prepare(run, step);
       prepared.push(step);
     }
@@ -166,7 +171,13 @@ async function writeAlone(run: Run, step: Step): Promise<void> {
   const attempt = () =>
     retryOnConflict(async () => {
       await prepare(run, step);
-      await submit(run, step);
+      const { resize, draft } = step;
+      if (resize === undefined || draft === undefined) return await submit(run, step);
+      const check = (): void => {
+        run.precondition?.();
+        run.policy.check("update", step.ref, run.caller, writeOf(run, step, draft).wanted);
+      };
+      await writeResize(run, resize, { check, write: () => submit(run, step) });
     });
   if (awaitsOwnDeletion(run, step)) await waitForDeletions(run, [step.ref]);
   try {

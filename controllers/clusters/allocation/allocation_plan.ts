@@ -30,18 +30,18 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { type DepartureFacts, isHeld, planDepartures } from "./departures.ts";
-import { inLeavingOrder, type SetMember } from "./members.ts";
-import type { NodeMarks } from "./node_port.ts";
+import { nodesOf, type SetMember } from "./members.ts";
+import type { NodeChange } from "./node_port.ts";
 import { countedMembers, isReplaced, replacementReason, replacementsOf } from "./replacements.ts";
 import type { Supply } from "./supply.ts";
 import {
-  isRemovalCancelable,
   REMOVAL_ANNOTATIONS,
+  scaledDown,
   withoutRemoval,
 } from "../../../resources/cluster/node_removal.ts";
+import { planResize, type Resize, type ResizeFacts } from "./resize.ts";
 
 type SetResource = Resource<typeof MachineSet>;
 
@@ -49,12 +49,11 @@ type SetResource = Resource<typeof MachineSet>;
 export type RemovalStage = "draining" | "drained" | "cleared";
 
 /** The inputs of the decision, besides the machine set. */
-export interface AllocationFacts extends DepartureFacts {
+export interface AllocationFacts extends DepartureFacts, ResizeFacts {
   readonly current: Resource<typeof MachineSetAllocation> | undefined;
   /** Why the cluster must not be changed: a lock or an etcd restore. */
   readonly lock: Reason | undefined;
   readonly supply: Supply;
-  readonly misfits: readonly string[];
   /** The removals that have started, and are not marked as irreversible yet. */
   readonly removals: ReadonlyMap<string, RemovalStage>;
   /** The named successors that already belong to a machine set. */
@@ -62,15 +61,6 @@ export interface AllocationFacts extends DepartureFacts {
   /** The remaining time for the client that wrote the set to write its MachineSetNodes, in ms. */
   readonly unsettledMs: number;
 }
-
-/** A write of a MachineSetNode. */
-export type NodeChange =
-  | { readonly kind: "create"; readonly id: string; readonly marks: NodeMarks }
-  | {
-    readonly kind: "edit" | "remove";
-    readonly node: SetMember["node"];
-    readonly marks?: NodeMarks;
-  };
 
 /** The requeue interval of a waiting set, in ms. It grows while nothing changes. */
 const REQUEUE_MS = { least: 1_000, most: 15_000 };
@@ -88,21 +78,20 @@ export function countMissing(set: SetResource, members: readonly SetMember[]): n
   return places < 0 ? 0 : places + open.length;
 }
 
-/** The machines that a set takes back, because it has grown again since it has removed them. */
-export function listReturning(
-  set: SetResource,
-  { members, misfits }: Pick<AllocationFacts, "members" | "misfits">,
-): SetMember[] {
-  const places = allocationOf(set) === undefined ? 0 : sizeOf(set) - countedMembers(members).length;
-  return members.filter(({ id, isConnected, node: { metadata } }) =>
-    ANNOTATION_SCALED_DOWN in metadata.annotations && isRemovalCancelable(metadata) &&
-    isConnected && !misfits.includes(id)
-  ).slice(0, Math.max(0, places));
+function annotating({ id, node }: SetMember, ...keys: readonly string[]): NodeChange {
+  const added = Object.fromEntries(keys.map((key) => [key, ""]));
+  return { id, annotations: { ...node.metadata.annotations, ...added } };
 }
 
-function annotating({ node }: SetMember, ...keys: readonly string[]) {
-  const added = Object.fromEntries(keys.map((key) => [key, ""]));
-  return { node, marks: { annotations: { ...node.metadata.annotations, ...added } } };
+/** A lock refuses a deletion, but not a smaller size, whose removals therefore wait here. */
+function admitting(admitted: readonly SetMember[], facts: AllocationFacts): NodeChange[] {
+  return [
+    ...admitted.filter(({ node }) =>
+      facts.lock === undefined || !(ANNOTATION_SCALED_DOWN in node.metadata.annotations)
+    ).map((member) => annotating(member, ANNOTATION_MAY_DRAIN)),
+    ...facts.members.filter(({ id }) => facts.removals.get(id) === "cleared")
+      .map((member) => annotating(member, ANNOTATION_MAY_DRAIN, ANNOTATION_MAY_LEAVE)),
+  ];
 }
 
 /** Decides on the next step of a set. */
@@ -111,29 +100,26 @@ export function planAllocation(
   facts: AllocationFacts,
 ): Plan<typeof MachineSetAllocation, readonly NodeChange[]> {
   const { members, removals, current, lock, unsettledMs, nowMs } = facts;
-  const relabelled = members.flatMap(relabellingOf(set, facts));
+  const resize = planResize(set, facts);
   const departures = planDepartures(set, facts);
-  const admissions = [
-    ...departures.admitted.map((member) => annotating(member, ANNOTATION_MAY_DRAIN)),
-    ...members.filter(({ id }) => removals.get(id) === "cleared")
-      .map((member) => annotating(member, ANNOTATION_MAY_LEAVE)),
-  ].map((edit): NodeChange => ({ kind: "edit", ...edit }));
-  const returns = listReturning(set, facts).filter(({ id }) => removals.get(id) !== "cleared")
-    .map(({ node }): NodeChange => {
-      const { phase, annotations } = withoutRemoval(node.metadata);
-      return { kind: "edit", node, marks: { phase, annotations } };
-    });
-  const resizing = lock === undefined ? [...shrinking(set, facts), ...growing(set, facts)] : [];
-  const changes = [relabelled, returns].find(({ length }) => length > 0) ??
-    [...admissions, ...resizing];
-  const sizing = reasonOf(set, facts);
+  const changes = [
+    nodesOf(resize.leaving).map((node) => scaledDown(node, sizeOf(set))),
+    nodesOf(resize.returning).map(withoutRemoval),
+    members.flatMap(relabellingOf(set, facts)),
+  ].find(({ length }) => length > 0) ?? [
+    ...admitting(departures.admitted, facts),
+    ...lock === undefined ? [...replacing(set, facts), ...growing(set, facts)] : [],
+  ];
+  const sizing = reasonOf(set, facts, resize);
+  const departing = departures.reason ?? (departures.admitted.length > 0 ? lock : undefined);
   const spec = {
     ...specOf(set, facts),
+    unnamedSurplus: resize.unnamedSurplus,
     reason: messageOf(sizing),
-    departureReason: messageOf(departures.reason),
-    departureReasonCode: departures.reason?.code ?? "",
+    departureReason: messageOf(departing),
+    departureReasonCode: departing?.code ?? "",
   };
-  const waiting = sizing ?? departures.reason;
+  const waiting = sizing ?? departing;
   const isDone = waiting === undefined && changes.length + removals.size + unsettledMs === 0;
   if (isDone && allocationOf(set) === undefined) {
     return { kind: "destroy", reason: "users name the set's machines" };
@@ -176,21 +162,16 @@ function specOf(set: SetResource, facts: AllocationFacts) {
 function reasonOf(
   set: SetResource,
   { members, lock, hold, supply }: AllocationFacts,
+  { unnamedSurplus }: Resize,
 ): Reason | undefined {
   const [size, holders] = [sizeOf(set), countedMembers(members)];
   const count = `${holders.length} of ${size} machines`;
   const shortage = supply.shortage === ""
     ? undefined
     : OperationReason.NotEnoughMachines(supply.shortage);
-  if (allocationOf(set) !== undefined && holders.length > size) {
+  if (unnamedSurplus > 0) {
     const locked = holders.filter(({ isLocked }) => isLocked).map(({ id }) => id);
-    const why = locked.length === holders.length
-      ? {
-        ...RolloutReason.MachineLocked(),
-        message: `locked machines cannot be removed: ${listedNames(locked)}`,
-      }
-      : OperationReason.MachineSetScaling("removing machines according to the delete strategy");
-    return withContext(count, lock ?? hold?.blocker ?? why);
+    return withContext(count, OperationReason.MachineSetOversized(listedNames(locked)));
   }
   if (holders.length < size && size !== Infinity) {
     return withContext(
@@ -209,8 +190,9 @@ function reasonOf(
 /**
  * Updates the label that marks a node as allocated from the class, and removes stale annotations.
  */
-function relabellingOf(set: SetResource, { members, unsettledMs }: AllocationFacts) {
+function relabellingOf(set: SetResource, { members, unsettledMs, cancelable }: AllocationFacts) {
   const successors = new Set(replacementsOf(members).map(({ successor }) => successor));
+  const byId = new Map(members.map((member) => [member.id, member]));
   return (member: SetMember): NodeChange[] => {
     const { node, membership } = member;
     const labels = { ...node.metadata.labels };
@@ -218,39 +200,33 @@ function relabellingOf(set: SetResource, { members, unsettledMs }: AllocationFac
     if (membership === "staying") {
       if (allocationOf(set) !== undefined) labels[LABEL_FROM_CLASS] = "";
       else if (unsettledMs === 0) delete labels[LABEL_FROM_CLASS];
-      if (!successors.has(member)) delete annotations[ANNOTATION_REPLACES];
+      const isSpare = cancelable.has(annotations[ANNOTATION_REPLACES] ?? "");
+      if (!successors.has(member) && !isSpare) delete annotations[ANNOTATION_REPLACES];
       // Otherwise a named successor would be added again after each removal.
-      const named = members.find(({ id }) => id === annotations[ANNOTATION_REPLACE]);
+      const named = byId.get(annotations[ANNOTATION_REPLACE] ?? "");
       const isOwn = named?.node.metadata.annotations[ANNOTATION_REPLACES] === member.id;
       if (isOwn && named.membership !== "staying") delete annotations[ANNOTATION_REPLACE];
       for (const key of REMOVAL_ANNOTATIONS) delete annotations[key];
+    } else if (ANNOTATION_SCALED_DOWN in annotations) {
+      // Only a further growth takes the machine back, and not the removal of another machine.
+      annotations[ANNOTATION_SCALED_DOWN] = String(sizeOf(set));
     }
     const isSame = sameRecord(labels, node.metadata.labels) &&
       sameRecord(annotations, node.metadata.annotations);
-    return isSame && node.metadata.owner === ""
-      ? []
-      : [{ kind: "edit", node, marks: { labels, annotations } }];
+    return isSame && node.metadata.owner === "" ? [] : [{ id: member.id, labels, annotations }];
   };
 }
 
-/** The whole surplus is chosen at once. A hold delays a removal, but never its recording. */
-function shrinking(set: SetResource, { members, misfits, hold }: AllocationFacts): NodeChange[] {
-  const chosen = replacementsOf(members).filter((each) => isReplaced(set, each, members)).map((
-    { old },
-  ) => old);
-  const holders = countedMembers(members);
-  const surplus = allocationOf(set) === undefined || chosen.length > 0
-    ? 0
-    : Math.max(0, holders.length - sizeOf(set));
-  const movable = surplus === 0 ? [] : holders.filter(({ isLocked }) => !isLocked);
-  return [
-    ...chosen.filter((member) => !isHeld(member, { hold })).map(({ node }) => ({ node })),
-    ...inLeavingOrder(set, movable, misfits).slice(0, surplus)
-      .map((member) => annotating(member, ANNOTATION_SCALED_DOWN)),
-  ].map((change) => ({ kind: "remove", ...change }));
+/** A replacement names its machine already, so its successor is judged when no hold remains. */
+function replacing(set: SetResource, facts: AllocationFacts): NodeChange[] {
+  return replacementsOf(facts.members)
+    .filter((each) => isReplaced(set, each, facts.members) && !isHeld(each.old, facts))
+    .map(({ old }) => ({ id: old.id, phase: "tearingDown" }));
 }
 
-function growing(set: SetResource, { members, supply, taken }: AllocationFacts): NodeChange[] {
+/** A new machine records whose place it takes, so that a cancellation knows which one must leave. */
+function growing(set: SetResource, facts: AllocationFacts): NodeChange[] {
+  const { members, supply, taken, cancelable } = facts;
   const hasClass = allocationOf(set) !== undefined;
   const labels = {
     [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "",
@@ -262,15 +238,14 @@ function growing(set: SetResource, { members, supply, taken }: AllocationFacts):
     successor === undefined && !old.isLocked
   );
   const free = supply.free.filter((id) => open.every(({ named }) => named !== id));
-  const changes: NodeChange[] = [];
-  for (const { old, named } of open) {
+  const succeeded = new Set(
+    countedMembers(members).map(({ node }) => node.metadata.annotations[ANNOTATION_REPLACES]),
+  );
+  const vacated = [...cancelable.difference(succeeded)].map((id) => ({ old: { id }, named: "" }));
+  const successors = [...open, ...vacated].flatMap(({ old, named }) => {
     const id = named || free.shift();
-    if (id === undefined || taken.has(id)) continue;
-    changes.push({
-      kind: "create",
-      id,
-      marks: { labels, annotations: { [ANNOTATION_REPLACES]: old.id } },
-    });
-  }
-  return [...changes, ...free.map((id): NodeChange => ({ kind: "create", id, marks: { labels } }))];
+    if (id === undefined || taken.has(id)) return [];
+    return { id, labels, annotations: { [ANNOTATION_REPLACES]: old.id } };
+  });
+  return [...successors, ...free.map((id) => ({ id, labels }))];
 }

@@ -4,9 +4,9 @@
  * Decides which of the machines that were removed from a machine set may start to leave the
  * cluster.
  *
- * A broken machine does not count against the delete strategy and does not wait for other machines,
- * because it may be what blocks them. The checks here use stored statuses and only avoid a useless
- * drain. The removal queries etcd again before it removes a member.
+ * Workers queue only in the disruption budget. Control planes start one at a time, except a broken
+ * one, which may be blocking the others. The checks here use stored statuses and only avoid a
+ * useless drain. The removal queries etcd again before it removes a member.
  *
  * @module
  */
@@ -19,13 +19,12 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import type { Hold } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
-import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import {
   describeForceRemoval,
   OPERATOR_TIMEOUT_MS,
   withTimeoutNotice,
 } from "../../safety/etcd/overdue.ts";
-import { parallelismOf } from "../../safety/rollout/parallelism.ts";
 import { inLeavingOrder, type SetMember, skipsQueue } from "./members.ts";
 import { isQuorum } from "../../safety/etcd/quorum.ts";
 
@@ -47,17 +46,6 @@ export interface Departures {
   readonly reason: Reason | undefined;
 }
 
-/** How many working machines may leave at once. */
-export function leaveLimit({ metadata, spec }: Resource<typeof MachineSet>): number {
-  if (isControlPlane(metadata)) return 1;
-  return parallelismOf(spec.deleteStrategy, spec.deleteStrategyConfig) ?? Infinity;
-}
-
-/** Whether a machine counts against the delete strategy. An unready worker may still run pods. */
-export function countsAgainstLimit(set: Resource<typeof MachineSet>, member: SetMember): boolean {
-  return isControlPlane(set.metadata) ? !skipsQueue(member) : member.isConnected;
-}
-
 /**
  * Whether a pause or a closed maintenance window blocks the removal. Broken machines ignore
  * windows.
@@ -66,7 +54,7 @@ export function isHeld(member: SetMember, { hold }: Pick<DepartureFacts, "hold">
   return hold !== undefined && (!skipsQueue(member) || hold.kind === "pause");
 }
 
-/** Admits as many removed machines as the delete strategy and etcd allow. */
+/** Admits as many removed machines as the holds and etcd allow. */
 export function planDepartures(
   set: Resource<typeof MachineSet>,
   facts: DepartureFacts,
@@ -76,11 +64,12 @@ export function planDepartures(
     set,
     members.filter(({ membership }) => membership === "removed"),
   );
-  const isEmptied = sizeOf(set) === 0 &&
+  // A client that deletes a cluster resource by resource, as Terraform does, names every machine.
+  const isEmptied = allocationOf(set) === undefined && facts.hold === undefined &&
     members.every(({ membership }) => membership !== "staying");
-  // A user who removes all control planes accepts the loss of etcd.
-  if (isControlPlane(set.metadata) && isEmptied && facts.hold === undefined) {
-    return { admitted: removed, reason: undefined };
+  if (!isControlPlane(set.metadata) || isEmptied) {
+    const admitted = removed.filter((member) => !isHeld(member, facts));
+    return { admitted, reason: admitted.length < removed.length ? facts.hold?.blocker : undefined };
   }
   const busy = members.filter(({ membership, isConnected }) =>
     membership === "leaving" && isConnected
@@ -104,9 +93,9 @@ export function planDepartures(
           `etcd may have been started on ${member.id}, so the machine cannot leave until the bootstrap result is known`,
         ),
       )
-      : countsAgainstLimit(set, member) && busy.length >= leaveLimit(set)
+      : !skipsQueue(member) && busy.length > 0
       ? OperationReason.WaitingToLeave(listedNames(busy))
-      : isControlPlane(set.metadata) && facts.hasEtcd
+      : facts.hasEtcd
       ? forEtcd(whyNeeded(member, admitted, facts))
       : undefined;
     reason ??= blocker;

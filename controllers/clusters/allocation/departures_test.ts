@@ -20,6 +20,7 @@ const OF_CLASS = fakeResource(
   { machineAllocation: { machineCount: 1 } },
   PLANES.metadata,
 );
+const EMPTIED = fakeResource(MachineSet, "p", { machineAllocation: {} }, PLANES.metadata);
 
 /**
  * `a` stays, `a-` is removed, `a>` leaves; `!` is off, `?` is unhealthy, `+` is not in etcd yet;
@@ -42,7 +43,7 @@ function memberOf(word: string): SetMember {
   };
 }
 
-Deno.test("planDepartures() admits machines by the delete strategy, quorum and health gate", () => {
+Deno.test("planDepartures() admits machines by the holds, quorum and health gate", () => {
   const cases:
     readonly (readonly [typeof PLANES, string, string, RegExp, Partial<DepartureFacts>?])[] = [
       [WORKERS, "a- b- c-", "cba", /^$/],
@@ -52,8 +53,9 @@ Deno.test("planDepartures() admits machines by the delete strategy, quorum and h
       [WORKERS, "a- b-?", "", /paused/, {
         hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
       }],
-      [BY_TWO, "a-? b- c-", "ac", /a, c leave first/],
-      [BY_TWO, "a> b>! c- d- e-!", "ed", /leave first/],
+      [BY_TWO, "a-? b- c-", "acb", /^$/],
+      [PLANES, "a b c d>! e-", "e", /^$/],
+      [PLANES, "a b c d-! e-", "de", /^$/],
       [PLANES, "a b- c-", "c", /leave first/],
       [PLANES, "a b> c-?", "c", /^$/],
       [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
@@ -69,7 +71,7 @@ Deno.test("planDepartures() admits machines by the delete strategy, quorum and h
       [PLANES, "a~ c-*", "", /c keeps serving/],
       [PLANES, "a~ b c-", "c", /^$/],
       [PLANES, "a~ b~ c-?", "c", /^$/],
-      [BY_TWO, "a> b> c-?", "", /leave first/],
+      [EMPTIED, "a-", "", /etcd would be lost/],
       [PLANES, "a- b-", "", /paused/, {
         hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
       }],

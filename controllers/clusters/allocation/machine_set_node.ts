@@ -48,12 +48,11 @@ import { OBSERVED_SOURCES } from "../../shared/observed.ts";
 import {
   type AllocationFacts,
   countMissing,
-  type NodeChange,
   planAllocation,
   type RemovalStage,
 } from "./allocation_plan.ts";
 import { CANDIDATE_INPUTS, findDemand, listMisfits } from "./candidates.ts";
-import { type SetMember, setMembersOf } from "./members.ts";
+import { nodesOf, type SetMember, setMembersOf } from "./members.ts";
 import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
@@ -116,13 +115,7 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
       return { ...facts, members };
     },
     plan: planAllocation,
-    act: async (_set, changes) => {
-      // Every write must have finished before the next plan counts the nodes.
-      const results = await Promise.allSettled(
-        changes.map((change) => applyNodeChange(ports.nodes, change)),
-      );
-      for (const result of results) if (result.status === "rejected") throw result.reason;
-    },
+    act: (set, changes, { facts }) => ports.nodes.write(set, facts.nodes, changes),
     // Older releases stored nodes that this controller owns. Release them, so that they can be
     // deleted.
     finalize: async (_set, { facts: { nodes } }) => {
@@ -131,17 +124,11 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
   });
 }
 
-function applyNodeChange(nodes: NodePort, change: NodeChange): Promise<void> {
-  if (change.kind === "create") return nodes.create(change.id, change.marks);
-  const { kind, node, marks = {} } = change;
-  return nodes.edit(node, kind === "edit" ? marks : { ...marks, phase: "tearingDown" });
-}
-
 async function gatherAllocationFacts(
   set: Resource<typeof MachineSet>,
   inputs: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
-  { clock, settleMs = SETTLE_MS }: AllocationPorts,
+  { clock, nodes: port, settleMs = SETTLE_MS }: AllocationPorts,
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
   const members = setMembersOf(nodes, machines, statuses, clock.nowMs());
@@ -166,6 +153,8 @@ async function gatherAllocationFacts(
     members,
     removals: await readRemovals(members, reader),
     current,
+    unnamedSurplus: current?.spec.unnamedSurplus ?? 0,
+    cancelable: port.listCancelable(nodesOf(members)),
     lock,
     supply,
     taken,

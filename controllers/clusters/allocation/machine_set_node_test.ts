@@ -198,6 +198,8 @@ Deno.test("scale-down order: annotated, broken, mismatched, newest; never locked
     "w",
     ({ reason }) => match(reason, /locked machines cannot be removed: 7/),
   );
+  await harness.update(MachineSetNode, "7", {}, { annotations: {} });
+  deepStrictEqual(await idsOf(harness), ["7"], "unlocking a machine does not remove it");
 });
 
 Deno.test("a set changes from named machines to a class and back without losing one", async () => {
@@ -280,15 +282,18 @@ Deno.test("the only etcd member is not removed before its replacement has joined
   deepStrictEqual(await idsOf(harness, "p"), ["m2"]);
 });
 
-Deno.test("a set of a locked cluster neither removes nor adds machines", async () => {
+Deno.test("a set of a locked cluster adds no machine, and only records a removal", async () => {
   await using harness = await prepare(["m1", "m2", "m3"]);
   await harness.create(MachineSet, "w", sized(2), { labels: WORKERS });
   await run(harness);
+  await bringUp(harness, "m2", false);
+  await bringUp(harness, "m1");
+  await harness.update(MachineSetNode, "m2", {}, { finalizers: ["test"] });
   await harness.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
-  for (const count of [1, 3]) {
-    await harness.update(MachineSet, "w", sized(count));
-    deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
-  }
+  await harness.update(MachineSet, "w", sized(1));
+  deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
+  await harness.update(MachineSet, "w", sized(3));
+  deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
 });
 
 /** The class-based set `w` after a scale-down from two machines, whose machine `m2` is draining. */
@@ -325,6 +330,7 @@ Deno.test("a set that grows again takes back the machine that it is draining", a
 Deno.test("a set takes back no machine whose guards have passed", async () => {
   await using harness = await scaleDown();
   await harness.update(ClusterMachineConfigStatus, "m2", { removal: { isCleared: true } });
+  await run(harness);
   await harness.update(MachineSet, "w", sized(2));
   deepStrictEqual(await idsOf(harness), ["m1", "m3"]);
   ok((await annotationsOf(harness, "m2")).includes(ANNOTATION_MAY_LEAVE));

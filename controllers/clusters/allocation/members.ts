@@ -2,14 +2,13 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachine,
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import type { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
-  ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
@@ -18,6 +17,7 @@ import {
 } from "../../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
 import { storedCondition } from "../../safety/health/condition.ts";
+import { leaveFirstOf } from "../../../resources/cluster/set_allocation.ts";
 
 /** A MachineSetNode with the state of its machine. */
 export interface SetMember {
@@ -69,6 +69,11 @@ export function setMembersOf(
   });
 }
 
+/** The metadata of the members' MachineSetNodes. */
+export function nodesOf(members: readonly SetMember[]): Metadata[] {
+  return members.map(({ node }) => node.metadata);
+}
+
 /**
  * Whether a machine passes the queue of its set: it is broken, or unreachable. The guards then read
  * an unreachable machine's Lease, and hold it like a healthy one unless that has expired.
@@ -91,9 +96,7 @@ export function inLeavingOrder(
   members: readonly SetMember[],
   misfits: readonly string[] = [],
 ): SetMember[] {
-  const named = new Set(
-    set.metadata.annotations[ANNOTATION_LEAVE_FIRST]?.toLowerCase().split(/[\s,;]+/),
-  );
+  const named = leaveFirstOf(set);
   const unfit = new Set(misfits);
   const rankOf = ({ id, node, isConnected, isReady }: SetMember): number =>
     [

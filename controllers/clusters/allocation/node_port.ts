@@ -6,46 +6,80 @@ import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../lib/base/errors.ts";
 import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { createResource, draftOf, findResource } from "../../../lib/cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  createResource,
+  draftOf,
+  listResources,
+  peekResource,
+  type StateView,
+} from "../../../lib/cosi/typed.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { withEtcdMutex } from "../../safety/etcd/mutex.ts";
+import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
+import { lookupsOf } from "../../../resources/rules.ts";
+import { allFinished } from "../../../lib/base/awaitable.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
 /** The complete labels or annotations of a node, and its phase. An omitted field stays unchanged. */
-export type NodeMarks = Partial<Pick<Metadata, "labels" | "annotations" | "phase">>;
+type NodeMarks = Partial<Pick<Metadata, "labels" | "annotations" | "phase">>;
+
+/** The update of a node of a set, or the creation of any other. */
+export type NodeChange = NodeMarks & Pick<Metadata, "id">;
 
 /**
- * Writes nodes. A write is skipped without an error if the node changed since it was read, because
- * that change triggers another reconciliation.
+ * Writes nodes. A write is skipped without an error if its basis has changed since it was read,
+ * because that change triggers another reconciliation.
  */
 export interface NodePort {
-  create(id: string, marks: NodeMarks): Promise<void>;
-  /** Also removes the node's owner. */
+  /** The basis is the node. Also removes the node's owner. */
   edit(node: Node, marks: NodeMarks): Promise<void>;
+  /** The basis is the set's size and all its nodes, so half of a change set is never one. */
+  write(
+    set: Resource<typeof MachineSet>,
+    nodes: readonly Node[],
+    changes: readonly NodeChange[],
+  ): Promise<void>;
+  listCancelable(nodes: readonly Metadata[]): Set<string>;
 }
 
-/** Creates the port over a state. */
-export function createNodePort(state: State): NodePort {
-  const rewrite = async (read: Node, change: Partial<Metadata>): Promise<void> => {
-    // A finalizer changes the version but triggers no reconciliation, so compare the content
-    // instead.
-    const node = await findResource(state, MachineSetNode, read.metadata.id);
+/** Creates the port. Change sets and machine operations take the same lock of this state. */
+export function createNodePort(state: State & StateView): NodePort {
+  const edit = async (read: Node, change: NodeMarks): Promise<void> => {
+    const node = peekResource(state, MachineSetNode, read.metadata.id);
     if (node === undefined || !isDeepStrictEqual(contentOf(node), contentOf(read))) return;
-    const draft = draftOf(MachineSetNode, { ...node.metadata, ...change }, { spec: {} });
-    await state.update(draft, { owner: node.metadata.owner, newOwner: "" });
+    const metadata = {
+      ...node.metadata,
+      ...contentOf({ metadata: { ...node.metadata, ...change } }),
+    };
+    await state.update(draftOf(MachineSetNode, metadata, node), {
+      owner: metadata.owner,
+      newOwner: "",
+    });
   };
+  const create = ({ id, ...marks }: NodeChange) =>
+    createResource(state, MachineSetNode, id, { spec: {}, ...marks }).catch((error) => {
+      if (codeOf(error) !== "alreadyExists") throw error;
+    });
   return {
-    create: async (id, marks) => {
-      try {
-        await createResource(state, MachineSetNode, id, { spec: {}, ...marks });
-      } catch (error) {
-        if (codeOf(error) !== "alreadyExists") throw error;
-      }
-    },
-    edit: rewrite,
+    edit,
+    listCancelable: (nodes) => listCancelable(nodes, lookupsOf(state)),
+    write: ({ metadata: { id, labels }, spec }, nodes, changes) =>
+      withEtcdMutex(state, labels[LABEL_CLUSTER] ?? "", async () => {
+        const stored = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: id });
+        if (!isDeepStrictEqual(stored.map(contentOf), nodes.map(contentOf))) return;
+        if (!isDeepStrictEqual(peekResource(state, MachineSet, id)?.spec, spec)) return;
+        const byId = new Map(nodes.map((node) => [node.metadata.id, node]));
+        await allFinished(changes.map((change) => {
+          const node = byId.get(change.id);
+          return node === undefined ? create(change) : edit(node, change);
+        }));
+      }),
   };
 }
 
-function contentOf({ metadata: { phase, labels, annotations } }: Node) {
-  return { phase, labels, annotations };
+/** A finalizer changes the version but triggers no reconciliation, so contents are compared. */
+function contentOf({ metadata: { id, phase, labels, annotations } }: Pick<Node, "metadata">) {
+  return { id, phase, labels, annotations };
 }

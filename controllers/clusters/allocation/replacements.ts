@@ -10,8 +10,8 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { ANNOTATION_REPLACE, ANNOTATION_REPLACES } from "../../../resources/labels.ts";
-import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { type SetMember, skipsQueue } from "./members.ts";
+import { countedNodes, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { nodesOf, type SetMember, skipsQueue } from "./members.ts";
 
 /** A machine that is to be replaced. */
 export interface Replacement {
@@ -36,12 +36,8 @@ export function replacementsOf(members: readonly SetMember[]): Replacement[] {
 
 /** The machines that count toward the set's size. A machine and its successor count as one. */
 export function countedMembers(members: readonly SetMember[]): SetMember[] {
-  const relieved = new Set(
-    replacementsOf(members).filter(({ successor }) => successor !== undefined).map(({ old }) =>
-      old
-    ),
-  );
-  return members.filter((member) => member.membership === "staying" && !relieved.has(member));
+  const counted = new Set(countedNodes(nodesOf(members)));
+  return members.filter(({ node }) => counted.has(node.metadata));
 }
 
 /** Whether the old machine is to leave now. */

@@ -10,12 +10,14 @@
 import { sh } from "../../../lib/base/shell.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf, listResources, peekResource } from "../../../lib/cosi/typed.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
-  ANNOTATION_REPLACES,
-  ANNOTATION_SCALED_DOWN,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
@@ -29,7 +31,17 @@ import { type Operation, refusal, writeFor } from "./operation.ts";
 import { requestDataWipe, withdrawRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import {
+  describeTooLate,
+  findSurplus,
+  whyTooLate,
+} from "../../../resources/cluster/node_removal_rules.ts";
+import { lookupsOf } from "../../../resources/rules.ts";
+import { withSize } from "./resize.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { getNamed } from "../../changes/named.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -108,34 +120,50 @@ export async function replace(operation: Operation, successor: string): Promise<
   ];
 }
 
-/** Cancels a requested replacement, or a removal that has taken no irreversible step. */
-export async function keep(operation: Operation): Promise<string[]> {
-  const { state, id, cluster = "" } = operation;
-  const node = peekResource(state, MachineSetNode, id) ?? getNode(operation);
-  const { phase, labels, annotations } = node.metadata;
-  const set = peekResource(state, MachineSet, labels[LABEL_MACHINE_SET] ?? "");
-  const staying = listStaying(operation, node);
-  const isFull = set !== undefined && allocationOf(set) !== undefined &&
-    staying.length >= sizeOf(set);
-  if (isFull && ANNOTATION_SCALED_DOWN in annotations && isRemovalCancelable(node.metadata)) {
+/** Raises the size of a set, unless a GitOps tool would lower it again. */
+async function growSet(operation: Operation, { metadata }: Node, by: number): Promise<string> {
+  const set = getNamed(operation.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
+  const [name, size] = [`machine set "${set.metadata.id}"`, sizeOf(set) + by];
+  const cluster = peekResource(operation.state, Cluster, operation.cluster ?? "");
+  const manager = managerOf(set.metadata) ?? (cluster && managerOf(cluster.metadata));
+  if (manager !== undefined) {
     throw refusal(
       operation,
-      `machine set "${set.metadata.id}" was scaled down, and would remove a machine again; ` +
-        `raise its size with "${sh`batuta ctl cluster scale ${cluster}`}" or in its template, ` +
-        "which cancels the removal",
+      `${name} is full, and would remove a machine again; first raise its size to ${size} in ${manager}`,
     );
   }
-  await writeFor(operation, "update", draftOf(MachineSetNode, withoutRemoval(node.metadata), node));
+  await writeFor(operation, "update", withSize(set, size));
+  return `the size of ${name} is raised to ${size}; raise it in its template too, if it has one`;
+}
+
+/**
+ * Cancels a requested replacement, or a removal that has taken no irreversible step. If the set is
+ * full, the machine that has taken this one's place leaves; without one, the set grows.
+ */
+export async function keep(operation: Operation): Promise<string[]> {
+  const { state, id, dryRun } = operation;
+  const node = peekResource(state, MachineSetNode, id) ?? getNode(operation);
+  const why = whyTooLate(node.metadata, lookupsOf(state));
+  if (why !== undefined) throw refusal(operation, `the removal ${describeTooLate(why)}`);
+  const kept = withoutRemoval(node.metadata);
+  const { surplus, spare } = findSurplus(kept, lookupsOf(state));
+  const effects = ["it stays in its machine set"];
+  if (node.metadata.phase !== "running") {
+    effects.push("its node is uncordoned, if the removal has cordoned it");
+  }
+  if (spare !== undefined) {
+    effects.push(
+      surplus > 0
+        ? `${spare} has taken its place, and is drained and wiped`
+        : `${spare} has joined its set already`,
+    );
+  } else if (surplus > 0) {
+    effects.push(await growSet(operation, node, surplus));
+    if (dryRun) return effects;
+  }
+  await writeFor(operation, "update", draftOf(MachineSetNode, kept, node));
   await withdrawRequest(operation, DisruptionPurpose.REMOVAL);
-  return [
-    "it stays in its machine set",
-    ...phase === "running" ? [] : ["its node is uncordoned, if the removal has cordoned it"],
-    ...staying.filter(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES] === id)
-      .map(({ metadata }) => `${metadata.id} has joined its set already`),
-    ...isFull && phase !== "running"
-      ? ["its set has taken another machine meanwhile, and scales down by one"]
-      : [],
-  ];
+  return effects;
 }
 
 /** Wipes a cluster member by removing it from its cluster, the only way that is safe for etcd. */
@@ -149,6 +177,12 @@ export async function wipeMember(
     throw refusal(
       operation,
       `it is the only control plane of cluster "${operation.cluster}"; replace it instead`,
+    );
+  }
+  if (peekResource(operation.state, NodeForceDestroyRequest, operation.id) !== undefined) {
+    throw refusal(
+      operation,
+      "a NodeForceDestroyRequest would make it skip its guards; try again when that has expired, in a few seconds",
     );
   }
   const draft = draftOf(MachineSetNode, node.metadata, node);

@@ -1,59 +1,78 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Changes the size of a set that has a machine class.
- *
- * The new size and the machines to remove are stored in one write, so that no other machine is
- * removed or provisioned in between.
- *
- * @module
- */
+/** Changes the size of a set that has a machine class, and removes named machines from it. @module */
 
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetSpec_MachineAllocation_Type as Allocation } from "../../../proto/gen/omni/specs_pb.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_LEAVE_FIRST } from "../../../resources/labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { AUTOSCALER_PREFIX, readAutoscaling } from "../../../resources/provider/autoscaling.ts";
 import { type Instance, instancesOf } from "../../../resources/provider/set_instances.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { type ClusterFacts, membersOf, refusalOfSet, type SetResource } from "./scale_facts.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import type { SetMember } from "../../../controllers/clusters/allocation/members.ts";
+import { replacementsOf } from "../../../controllers/clusters/allocation/replacements.ts";
+import { sh } from "../../../lib/base/shell.ts";
 
 function listInstances({ members, requests }: ClusterFacts, set: SetResource): Instance[] {
   return instancesOf(set, members.map(({ node }) => node), requests);
 }
 
-/** Writes a size, which is `Infinity` for the whole class. Creates a set that is not stored yet. */
-export function resizing(
-  facts: ClusterFacts,
+/** A set with another size, which is `Infinity` for the whole class. */
+export function withSize(
   set: SetResource,
   size: number,
-  { leaving, name = allocationOf(set)?.name ?? "" }: {
-    /** These leave first, together with the machines that are leaving already. */
-    readonly leaving?: readonly string[];
-    readonly name?: string;
-  } = {},
-): Change {
+  name = allocationOf(set)?.name ?? "",
+): ResourceDraft {
   const { $typeName: _type, ...others } = set.spec;
   const count = size === Infinity
     ? { allocationType: Allocation.Unlimited }
     : { machineCount: size };
   // A client that wrote the deprecated field would see a change of the other one as drift.
   const field = others.machineClass === undefined ? "machineAllocation" : "machineClass";
-  const annotations = { ...set.metadata.annotations };
-  if (leaving !== undefined) {
-    const going = listInstances(facts, set).filter(({ id, isLeaving }) =>
-      isLeaving || leaving.includes(id)
+  return draftOf(MachineSet, set.metadata, { spec: { ...others, [field]: { name, ...count } } });
+}
+
+/** Writes a size, unless the set has it. Creates a set that is not stored yet. */
+export function resizing(
+  { sets }: ClusterFacts,
+  set: SetResource,
+  size: number,
+  name = allocationOf(set)?.name,
+): Change[] {
+  if (sizeOf(set) === size && allocationOf(set)?.name === name) return [];
+  const verb = sets.includes(set) ? "update" : "create";
+  return [changeMessageOf({ verb, resource: withSize(set, size, name) })];
+}
+
+/** Deletes the nodes of machines. */
+export function deleting(members: readonly SetMember[]): Change[] {
+  return members.map(({ node }) =>
+    changeMessageOf({ verb: "delete", resource: draftOf(MachineSetNode, node.metadata, node) })
+  );
+}
+
+/** Refuses machines that cannot leave alone: with a class, a replacement's two machines count as one. */
+export function checkRemovable(
+  facts: ClusterFacts,
+  set: SetResource,
+  leaving: readonly SetMember[],
+): void {
+  const locked = leaving.find(({ isLocked }) => isLocked);
+  if (locked) throw refusalOfSet(set, `machine "${locked.id}" is locked; unlock it first`);
+  const pair = allocationOf(set) &&
+    replacementsOf(membersOf(facts, set)).find(({ old, successor }) =>
+      successor && (leaving.includes(old) || leaving.includes(successor))
     );
-    if (going.length === 0) delete annotations[ANNOTATION_LEAVE_FIRST];
-    else annotations[ANNOTATION_LEAVE_FIRST] = going.map(({ id }) => id).join(",");
-  }
-  const spec = { ...others, [field]: { name, ...count } };
-  return changeMessageOf({
-    verb: facts.sets.includes(set) ? "update" : "create",
-    resource: draftOf(MachineSet, set.metadata, { spec, annotations }),
-  });
+  if (pair === undefined) return;
+  throw refusalOfSet(
+    set,
+    `machine "${pair.successor?.id}" is replacing "${pair.old.id}"; wait for that, or run ` +
+      `"${sh`batuta ctl machine replace ${pair.old.id} --cancel`}"`,
+  );
 }
 
 /** A step of the autoscaler. A machine that is already being removed does not lower the size again. */
@@ -69,11 +88,13 @@ export function autoscaling(
   const instances = listInstances(facts, set);
   const outsider = remove.find((id) => instances.every((each) => each.id !== id));
   if (outsider !== undefined) throw refusal(`"${outsider}" is not one of its machines`);
-  const locked = membersOf(facts, set).find(({ id, isLocked }) => isLocked && remove.includes(id));
-  if (locked !== undefined) throw refusal(`machine "${locked.id}" is locked`);
+  const leaving = membersOf(facts, set).filter(({ id, membership }) =>
+    membership === "staying" && remove.includes(id)
+  );
+  checkRemovable(facts, set, leaving);
   const named = instances.filter(({ id, isLeaving }) => !isLeaving && remove.includes(id));
   const size = sizeOf(set) + delta - named.length;
-  if (size === sizeOf(set)) return [];
+  if (size === sizeOf(set)) return deleting(leaving);
   if (ANNOTATION_CLUSTER_LOCKED in facts.cluster.metadata.annotations) {
     throw refusal("its cluster is locked");
   }
@@ -88,11 +109,5 @@ export function autoscaling(
       `size ${size} would remove some of the ${staying} machines that were not named for removal`,
     );
   }
-  // A set removes a machine only when it has more than its target size.
-  if (size > staying && named.some(({ isMachine }) => isMachine)) {
-    throw refusal(
-      "the set still waits for machines to be provisioned; decrease its target size before you remove nodes",
-    );
-  }
-  return [resizing(facts, set, size, { leaving: going.map(({ id }) => id) })];
+  return [...resizing(facts, set, size), ...deleting(leaving)];
 }

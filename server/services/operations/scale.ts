@@ -5,10 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { parseMachineId } from "../../../lib/base/ids.ts";
-import {
-  inLeavingOrder,
-  type SetMember,
-} from "../../../controllers/clusters/allocation/members.ts";
+import { nodesOf, type SetMember } from "../../../controllers/clusters/allocation/members.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { ScaleOperation } from "../../../proto/gen/batuta/change_set_pb.ts";
@@ -17,7 +14,7 @@ import { MachineSetSpec_UpdateStrategy as Strategy } from "../../../proto/gen/om
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { allocationOf, sizeOf, surplusOf } from "../../../resources/cluster/set_allocation.ts";
 import { findSet, lookUpSet, namesOfSets } from "../../../resources/cluster/set_names.ts";
 import {
   LABEL_CLUSTER,
@@ -32,8 +29,10 @@ import {
   pickFree,
 } from "../../../resources/templates/free_machines.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
-import { autoscaling, resizing } from "./resize.ts";
+import { autoscaling, checkRemovable, deleting, resizing } from "./resize.ts";
 import { type ClusterFacts, membersOf, refusalOfSet, type SetResource } from "./scale_facts.ts";
+import { chooseLeaving } from "../../../controllers/clusters/allocation/resize.ts";
+import { countedMembers } from "../../../controllers/clusters/allocation/replacements.ts";
 
 /** The machines that can join, which are read only if a set needs some. */
 export type FreeMachines = () => Promise<Inventory>;
@@ -49,7 +48,7 @@ const CONTROL_PLANES = "control-planes";
 const NEEDS_CONTROL_PLANE =
   'a cluster needs a control plane; to delete it, use "batuta ctl cluster delete"';
 
-function nodeChange(verb: "create" | "update" | "delete", metadata: Metadata): Change {
+function nodeChange(verb: "create" | "update", metadata: Metadata): Change {
   return changeMessageOf({ verb, resource: draftOf(MachineSetNode, metadata, { spec: {} }) });
 }
 
@@ -98,11 +97,11 @@ function joining({ metadata }: SetResource, ids: readonly string[]): Change[] {
 }
 
 async function toSize(scaling: Scaling, set: SetResource, size: number): Promise<Change[]> {
-  const { cluster, sets, request: { selector, machineClass, createSet }, taken } = scaling;
+  const { cluster, request: { selector, machineClass, createSet }, taken } = scaling;
   if (size === 0 && isControlPlane(set.metadata)) throw refusalOfSet(set, NEEDS_CONTROL_PLANE);
-  const staying = stayingOf(scaling, set);
-  const count = size - staying.length;
-  const movable = inLeavingOrder(set, staying.filter(({ isLocked }) => !isLocked));
+  const members = membersOf(scaling, set);
+  const count = size - countedMembers(members).length;
+  const movable = chooseLeaving(set, members, -count);
   if (movable.length < -count) {
     throw refusalOfSet(
       set,
@@ -114,15 +113,15 @@ async function toSize(scaling: Scaling, set: SetResource, size: number): Promise
     if (selector !== "") {
       throw refusalOfSet(set, `class "${name}" picks its machines, so omit --selector`);
     }
-    const isSame = sets.includes(set) && sizeOf(set) === size && allocationOf(set)?.name === name;
-    return isSame ? [] : [resizing(scaling, set, size, { name })];
+    // The change set chooses the machines for a new size, but not those of an earlier surplus.
+    const isOversized = surplusOf(set, nodesOf(members)) > 0;
+    return [...resizing(scaling, set, size, name), ...isOversized ? deleting(movable.flat()) : []];
   }
   if (size === Infinity) {
     throw refusalOfSet(set, "it has no machine class whose machines it could take");
   }
   if (count <= 0) {
-    const leaving = movable.slice(0, -count).map(({ node }) => nodeChange("delete", node.metadata));
-    return [...createSet ? creating(scaling, set) : [], ...leaving];
+    return [...createSet ? creating(scaling, set) : [], ...deleting(movable.flat())];
   }
   const demand = {
     count,
@@ -190,22 +189,19 @@ function removing(scaling: Scaling, ids: Set<string>, growing: SetResource | und
     const staying = stayingOf(scaling, set);
     const leaving = staying.filter((member) => named.includes(member));
     if (leaving.length === 0) return [];
-    const locked = leaving.find(({ isLocked }) => isLocked);
-    if (locked) throw refusalOfSet(set, `machine "${locked.id}" is locked; unlock it first`);
+    checkRemovable(scaling, set, leaving);
     if (isControlPlane(set.metadata) && leaving.length === staying.length && set !== growing) {
       throw refusalOfSet(set, NEEDS_CONTROL_PLANE);
     }
-    if (allocationOf(set) === undefined) {
-      return leaving.map(({ node }) => nodeChange("delete", node.metadata));
-    }
+    if (allocationOf(set) === undefined) return deleting(leaving);
     if (sizeOf(set) === Infinity) {
       throw refusalOfSet(
         set,
         "it takes every machine of its class, so it would take the machine again; give it a size first",
       );
     }
-    const size = Math.max(0, Math.min(sizeOf(set), staying.length) - leaving.length);
-    return [resizing(scaling, set, size, { leaving: leaving.map(({ id }) => id) })];
+    const size = Math.min(sizeOf(set), countedMembers(staying).length - leaving.length);
+    return [...resizing(scaling, set, size), ...deleting(leaving)];
   });
 }
 

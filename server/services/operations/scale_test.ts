@@ -14,7 +14,6 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
-  ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -30,13 +29,13 @@ import { planScaling } from "./scale.ts";
 function describe({ operation, ref, resource }: Change): string {
   if (operation === Operation.DELETE) return `delete ${ref?.id}`;
   const raw = RawResource.fromWire(resource);
-  const { id, type, labels, annotations } = raw.metadata;
+  const { id, type, labels } = raw.metadata;
   const size = raw.decode(MachineSet.schema).machineAllocation?.machineCount;
   if (operation === Operation.CREATE) {
     return `create ${id} in ${labels[LABEL_MACHINE_SET] ?? "prod"}`;
   }
   if (type === MachineSetNode.type) return `move ${id} to ${labels[LABEL_MACHINE_SET]}`;
-  return `resize ${id} to ${size} without ${annotations[ANNOTATION_LEAVE_FIRST] ?? "any"}`;
+  return `resize ${id} to ${size}`;
 }
 
 /**
@@ -108,12 +107,13 @@ Deno.test("planScaling() removes disconnected and unready machines first, and ne
   await rejects(scale({ workers }, { remove: ["locked"] }), /"locked" is locked/);
 });
 
-Deno.test("planScaling() changes only the size of a set with a class", async () => {
+Deno.test("planScaling() changes the size of a set with a class, and deletes named machines", async () => {
   const pool = ["x", "y"];
-  deepStrictEqual(await scale({ pool }, { workers: 5 }), ["resize prod-pool to 5 without any"]);
+  deepStrictEqual(await scale({ pool }, { workers: 5 }), ["resize prod-pool to 5"]);
   deepStrictEqual(await scale({ pool }, { workers: 2 }), []);
   deepStrictEqual(await scale({ pool }, { remove: ["x", "x"] }), [
-    "resize prod-pool to 1 without x",
+    "resize prod-pool to 1",
+    "delete x",
   ]);
   await rejects(scale({ pool }, { add: ["a"] }), /class "any" picks its machines/);
 });
@@ -161,15 +161,15 @@ Deno.test("planScaling() lets the autoscaler remove only named machines, within 
   const step = (pool: string[], autoscaleBy: number, ...remove: string[]) =>
     scale({ pool }, { autoscaleBy, remove });
   const pool = ["x", "y", "locked", "awaited"];
-  deepStrictEqual(await step(pool, 1), ["resize prod-pool to 5 without any"]);
+  deepStrictEqual(await step(pool, 1), ["resize prod-pool to 5"]);
   await rejects(step(pool, 2), /above its maximum of 5/);
   await rejects(step(pool, -2), /were not named/);
   await rejects(step(pool, 0, "cp"), /not one of its machines/);
   await rejects(step(pool, 0, "locked"), /is locked/);
-  // At size 3, the set would keep its three machines and cancel the pending request instead.
-  await rejects(step(pool, 0, "x"), /still waits for machines/);
+  deepStrictEqual(await step(pool, 0, "x"), ["resize prod-pool to 3", "delete x"]);
   deepStrictEqual(await step(pool, 0, "awaited", "x", "x"), [
-    "resize prod-pool to 2 without x,awaited",
+    "resize prod-pool to 2",
+    "delete x",
   ]);
   await rejects(step(["x", "y"], 0, "x"), /below its minimum of 2/);
   await rejects(scale({ workers: ["x"] }, { autoscaleBy: 1 }), /has no annotation/);

@@ -92,7 +92,7 @@ Deno.test("a removal is canceled until its point of no return", async () => {
   const stored = () => peekResource(state, MachineSetNode, MEMBER) ?? assert.fail("no node");
   const remove = (annotation: string) => {
     const { metadata } = stored();
-    const annotations = { [annotation]: "" };
+    const annotations = { [ANNOTATION_MAY_DRAIN]: "", [annotation]: "" };
     const leaving = { ...metadata, phase: "tearingDown", annotations } as const;
     return state.update(draftOf(MachineSetNode, leaving, { spec: {} }));
   };

@@ -58,9 +58,10 @@ export async function startOperations() {
   await authorizer.run(state, AbortSignal.abort());
   const parts = { authorizer, state, types: CATALOGUE, decompressor: createDecompressor(), clock };
   const book = new ChangeHistory(state, clock, 60_000);
+  const policy = withRecording(createPolicy(parts), { ...parts, book });
   const changeSets = createChangeSets({
     ...parts,
-    policy: withRecording(createPolicy(parts), { ...parts, book }),
+    policy,
     talos: {} as TalosApi,
     installImages: {} as ConfigSources["installImages"],
     patchText: ({ spec }) => spec.data,
@@ -82,6 +83,9 @@ export async function startOperations() {
     book,
     /** The number of resources in each commit. */
     commits,
+    policy,
+    changeSets,
+    admin: as("admin"),
     preCheckProblems,
     apply: async (...changes: Change[]) => refusalOf(await changeSets.apply(changes, as("admin"))),
     run: async (request: MessageInitShape<typeof RunRequestSchema>, name = "admin") =>

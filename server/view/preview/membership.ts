@@ -7,36 +7,28 @@
  */
 
 import { messageOf } from "../../../lib/base/reason.ts";
-import {
-  countMissing,
-  listReturning,
-} from "../../../controllers/clusters/allocation/allocation_plan.ts";
-import { findDemand, listMisfits } from "../../../controllers/clusters/allocation/candidates.ts";
-import {
-  isHeld,
-  leaveLimit,
-  planDepartures,
-} from "../../../controllers/clusters/allocation/departures.ts";
+import { countMissing } from "../../../controllers/clusters/allocation/allocation_plan.ts";
+import { findDemand } from "../../../controllers/clusters/allocation/candidates.ts";
+import { planDepartures } from "../../../controllers/clusters/allocation/departures.ts";
 import {
   inLeavingOrder,
   type SetMember,
-  setMembersOf,
 } from "../../../controllers/clusters/allocation/members.ts";
-import { countedMembers } from "../../../controllers/clusters/allocation/replacements.ts";
 import { findSupply, rankOf } from "../../../controllers/clusters/allocation/supply.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
-import {
-  ClusterMachine,
-  ClusterMachineStatus,
-} from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import {
@@ -70,9 +62,10 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictForcedRemovals } from "./forced_removals.ts";
 import { predictMoves } from "./moves.ts";
 import { disruptionOf } from "./disruptions.ts";
-import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
+import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { membersOf, predictResize } from "./resize.ts";
+import { parallelismOf } from "../../../controllers/safety/rollout/parallelism.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -150,16 +143,6 @@ function changedSets(context: PreviewContext, also: readonly string[]): SetResou
     .filter(({ metadata }) => filteredView.has(metadata)).sort((a, b) => rankOf(a) - rankOf(b));
 }
 
-function membersOf(state: StateView, { metadata }: SetResource, nowMs: number): SetMember[] {
-  const labels = { [LABEL_MACHINE_SET]: metadata.id };
-  return setMembersOf(
-    listResources(state, MachineSetNode, labels),
-    listResources(state, ClusterMachine, labels),
-    listResources(state, ClusterMachineStatus, labels),
-    nowMs,
-  );
-}
-
 function stayingOf(members: readonly SetMember[]): Set<string> {
   return new Set(
     members.filter(({ membership: standing }) => standing === "staying").map(({ id }) => id),
@@ -173,21 +156,13 @@ async function resize({ after, nowMs }: PreviewContext, set: SetResource): Promi
   const { id, labels } = set.metadata;
   const [reader, size] = [readerOf(after), sizeOf(set)];
   const demand = await findDemand(set, reader);
-  const misfits = demand === undefined ? [] : await listMisfits(demand, reader);
-  for (const { node } of listReturning(set, { members: membersOf(after, set, nowMs), misfits })) {
-    after.put(new RawResource(withoutRemoval(node.metadata), new Uint8Array()));
+  if ((await predictResize(after, set, nowMs)).unnamedSurplus > 0) {
+    return [{
+      text:
+        `${id} stays larger than ${size}: locked machines do not leave, and none is chosen later.`,
+    }];
   }
-  const members = membersOf(after, set, nowMs);
-  const holders = countedMembers(members);
-  if (holders.length > size) {
-    const movable = holders.filter(({ isLocked }) => !isLocked);
-    const chosen = inLeavingOrder(set, movable, misfits).slice(0, holders.length - size);
-    for (const { node } of chosen) after.remove(node.metadata);
-    return holders.length - chosen.length > size
-      ? [{ text: `${id} stays larger than ${size}: locked machines do not leave.` }]
-      : [];
-  }
-  const count = countMissing(set, members);
+  const count = countMissing(set, membersOf(after, set, nowMs));
   if (count === 0) return [];
   if (demand === undefined) {
     return [{ text: `${id} gets no machines: class "${name}" does not exist.` }];
@@ -280,6 +255,12 @@ async function arrivals(
   ];
 }
 
+/** How many working machines may leave at once. */
+function leaveLimit({ metadata, spec }: SetResource): number {
+  if (isControlPlane(metadata)) return 1;
+  return parallelismOf(spec.deleteStrategy, spec.deleteStrategyConfig) ?? Infinity;
+}
+
 function departures(
   context: PreviewContext,
   set: SetResource,
@@ -301,7 +282,10 @@ function departures(
     context.before.peek(refOf(MachineStatus, machine))?.metadata.labels ?? {};
   const provided = machines.filter((each) => labelsOf(each)[LABEL_MACHINE_REQUEST_SET] === id);
   const lent = machines.filter((each) => LABEL_STATIC_MACHINE in labelsOf(each));
-  const blocker = isGone ? "" : whyNoDeparture(context, set, ordered);
+  const released = machines.filter((each) =>
+    context.after.peek(refOf(NodeForceDestroyRequest, each))
+  );
+  const blocker = isGone || machines.length === 0 ? "" : whyNoDeparture(context, set, ordered);
   const weight = Weight.DATA_LOSS;
   const { after } = context;
   const isClusterGone =
@@ -323,6 +307,11 @@ function departures(
     },
     { machines: provided, weight, text: `The provider destroys ${counted(provided)} of ${id}.` },
     { machines: lent, weight, text: `The provider wipes all disks of ${counted(lent)} of ${id}.` },
+    {
+      machines: released,
+      weight,
+      text: `Skips the drain and the guards of ${counted(released, "released machine")} of ${id}.`,
+    },
     { machines: away, text: `${counted(away)} of ${id} cannot be wiped while not connected.` },
     ...blocker === "" ? [] : [{ text: `The removal from ${id} will wait: ${blocker}.` }],
   ];
@@ -341,10 +330,6 @@ function whyNoDeparture(
     isBalancerHealthy: peekResource(before, LoadBalancerStatus, cluster)?.spec.healthy === true,
     hold: findHold(peekResource(after, ClusterMaintenance, cluster)?.spec, nowMs),
   };
-  // Apart from a pause or maintenance window, workers wait only for other workers.
-  if (!isControlPlane(set.metadata)) {
-    return going.some((each) => isHeld(each, facts)) ? facts.hold?.blocker.message ?? "" : "";
-  }
   let members = [
     ...membersOf(after, set, nowMs),
     ...going.map((each): SetMember => ({ ...each, membership: "removed" })),
@@ -352,7 +337,7 @@ function whyNoDeparture(
   for (;;) {
     const { admitted, reason } = planDepartures(set, { ...facts, members });
     if (admitted.length === 0) return messageOf(reason);
-    members = members.filter((each) => !admitted.includes(each));
+    members = [...new Set(members).difference(new Set(admitted))];
   }
 }
 

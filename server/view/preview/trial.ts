@@ -4,7 +4,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { MAX_CHANGES } from "../../../controllers/shared/change_port.ts";
-import type { Ref } from "../../../lib/cosi/resource.ts";
+import type { Ref, Resource } from "../../../lib/cosi/resource.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
@@ -16,6 +16,7 @@ import { inWriteOrder } from "../../../resources/templates/write_order.ts";
 import { createDryRun, type DryRun, type DryRunOptions } from "../../api/dry_run.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { AcceptedChange, PreviewContext } from "./context.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 
 /** The caller whose permissions apply, and the signal that cancels the work. */
 export interface Requester {
@@ -44,6 +45,18 @@ export interface Step extends AcceptedChange {
   readonly replaced: RawResource | undefined;
   /** Steps with the same number should share a commit. */
   readonly commit: number;
+  /** Set if the step changes the size of a set with a class; see `server/changes/resizes.ts`. */
+  readonly resize?: PlannedResize;
+}
+
+/** The MachineSetNodes that are written together with the size of their set. */
+export interface PlannedResize {
+  readonly set: Resource<typeof MachineSet>;
+  readonly leaving: readonly string[];
+  readonly returning: readonly string[];
+  /** The changes that the step stands for: deletions of its nodes, and earlier updates of the set. */
+  readonly merged: readonly AcceptedChange[];
+  readonly unnamedSurplus: number;
 }
 
 /** The result of validating changes. */

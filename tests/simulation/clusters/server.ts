@@ -83,7 +83,7 @@ export function startSimulatedServer(site: Site, extras: ServerExtras = {}): Sim
     },
     after: () => fail(0.1),
   });
-  const state: State & Pick<StateView, "peek"> = {
+  const state: State & StateView = {
     create,
     update,
     teardown,
@@ -91,6 +91,7 @@ export function startSimulatedServer(site: Site, extras: ServerExtras = {}): Sim
     teardownAndDestroy,
     watch,
     peek: (ref) => site.state.peek(ref),
+    snapshot: (kind, selection) => site.state.snapshot(kind, selection),
     get: (ref) => site.state.get(ref),
     list: (kind, selection) => site.state.list(kind, selection),
     watchKind: (kind, options) => site.state.watchKind(kind, options),
@@ -130,7 +131,7 @@ function observed<T extends object>(port: T, onCall: (name: string) => void): T 
 }
 
 function controllersOf(
-  state: State,
+  state: State & StateView,
   talos: SitePort,
   site: Site,
   { controllers = [], onCall = () => {} }: ServerExtras,

@@ -138,7 +138,7 @@ export class Server {
   }
 }
 
-function controllersOf(state: State, network: Network): Controller[] {
+function controllersOf(state: State & StateView, network: Network): Controller[] {
   const ports = {
     talos: talosPort(network),
     kubernetes: kubernetesPort(network),

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Chooses the machines that leave or return when the size of a set changes. Plans, change sets and
+ * the controller share this choice. It is stored at once on the MachineSetNodes, and never repeated.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { sizeOf, surplusOf } from "../../../resources/cluster/set_allocation.ts";
+import { ANNOTATION_REPLACES, ANNOTATION_SCALED_DOWN } from "../../../resources/labels.ts";
+import { inLeavingOrder, nodesOf, type SetMember } from "./members.ts";
+import { countedMembers, replacementsOf } from "./replacements.ts";
+
+/** The inputs of the choice, besides the machine set. */
+export interface ResizeFacts {
+  readonly members: readonly SetMember[];
+  readonly misfits: readonly string[];
+  /** See `MachineSetAllocationSpec`. */
+  readonly unnamedSurplus: number;
+  /** The machines whose removal can still be canceled. */
+  readonly cancelable: ReadonlySet<string>;
+}
+
+/** The chosen machines, and the surplus that remains. */
+export interface Resize {
+  readonly leaving: readonly SetMember[];
+  readonly returning: readonly SetMember[];
+  readonly unnamedSurplus: number;
+}
+
+/**
+ * Chooses up to `count` groups, each of which makes a set smaller by one: a machine, or a machine
+ * and its successor. The spare of a canceled removal is first, and nothing leaves in its place.
+ */
+export function chooseLeaving(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  count: number,
+  misfits: readonly string[] = [],
+): SetMember[][] {
+  const counted = inLeavingOrder(set, countedMembers(members), misfits);
+  const ids = new Set<string | undefined>(counted.map(({ id }) => id));
+  const isSpare = ({ node }: SetMember) => ids.has(node.metadata.annotations[ANNOTATION_REPLACES]);
+  const replaced = new Map(replacementsOf(members).map(({ old, successor }) => [successor, old]));
+  const groupOf = (member?: SetMember): SetMember[] =>
+    member ? [member, ...groupOf(replaced.get(member))] : [];
+  const isUnlocked = (group: SetMember[]) => group.every(({ isLocked }) => !isLocked);
+  const most = counted.length - Number(isControlPlane(set.metadata));
+  return [
+    ...counted.filter(isSpare).map(groupOf),
+    ...counted.filter((member) => !isSpare(member)).map(groupOf).filter(isUnlocked),
+  ].slice(0, Math.max(0, Math.min(count, most))).filter(isUnlocked);
+}
+
+/** Chooses the machines that bring a set to its size, apart from new ones. */
+export function planResize(
+  set: Resource<typeof MachineSet>,
+  { members, misfits, unnamedSurplus, cancelable }: ResizeFacts,
+): Resize {
+  const surplus = surplusOf(set, nodesOf(members));
+  if (surplus > 0) {
+    const groups = chooseLeaving(set, members, surplus - unnamedSurplus, misfits);
+    return { leaving: groups.flat(), returning: [], unnamedSurplus: surplus - groups.length };
+  }
+  const returning = members.filter(({ id, isConnected, node }) =>
+    sizeOf(set) > Number(node.metadata.annotations[ANNOTATION_SCALED_DOWN] ?? Infinity) &&
+    cancelable.has(id) && isConnected && !misfits.includes(id)
+  );
+  return { leaving: [], returning: returning.slice(0, -surplus), unnamedSurplus: 0 };
+}
