@@ -62,6 +62,12 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "The server sets the taints and role labels of workers. A stored taint that never took effect " +
     "waits for an acknowledgement.",
   ],
+  7: [
+    "A waiting scale-down removes the machines that its annotation leave-first names, and the " +
+    "annotation is dropped. If it names too few, the cluster is paused until a user names them. " +
+    "An older server would choose machines itself.",
+    "A NodeForceDestroyRequest for a machine that is not being removed is deleted.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */

@@ -20,6 +20,7 @@ import { typedFields } from "./typed_fields.ts";
 import { notifications } from "./notifications.ts";
 import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
+import { namedRemovals } from "./named_removals.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
@@ -30,6 +31,7 @@ const MIGRATIONS: readonly Migration[] = [
   stagedUpgrades,
   configOrigins,
   rebootSlots,
+  namedRemovals,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Converts the scale-downs that 0.4.0 stored as a smaller size and the annotation `leave-first`.
+ * A set is old while its MachineSetAllocation has no `unnamedSurplus`. No machine is guessed.
+ *
+ * @module
+ */
+
+import { sh } from "../../lib/base/shell.ts";
+import type { Metadata, Resource } from "../../lib/cosi/resource.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import {
+  draftOf,
+  listResources,
+  peekResource,
+  putResource,
+  removeResource,
+} from "../../lib/cosi/typed.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_statuses.ts";
+import { scaledDown } from "../../resources/cluster/node_removal.ts";
+import {
+  countedNodes,
+  leaveFirstOf,
+  sizeOf,
+  surplusOf,
+} from "../../resources/cluster/set_allocation.ts";
+import {
+  ANNOTATION_LEAVE_FIRST,
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACES,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { readAutoscaling } from "../../resources/provider/autoscaling.ts";
+import { type Migration, rewrite } from "./migration.ts";
+
+type SetResource = Resource<typeof MachineSet>;
+
+function listNodes(state: StateCore, { metadata: { id } }: SetResource): Metadata[] {
+  return listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: id }).map(({ metadata }) =>
+    metadata
+  );
+}
+
+/** More marks than the surplus include a stale one. A successor's removal would wipe two machines. */
+function listNamed(set: SetResource, nodes: readonly Metadata[]): Metadata[] {
+  const [marks, counted] = [leaveFirstOf(set), countedNodes(nodes)];
+  const named = counted.filter(({ id }) => marks.has(id));
+  if (named.length > surplusOf(set, nodes)) return [];
+  if (isControlPlane(set.metadata) && named.length === counted.length) return [];
+  return named.filter(({ annotations }) =>
+    !(ANNOTATION_MACHINE_LOCKED in annotations || ANNOTATION_REPLACES in annotations)
+  );
+}
+
+/** A pause without an end stays as it is. The set's own status asks the same question. */
+async function pause(state: StateCore, { metadata }: SetResource): Promise<void> {
+  const id = metadata.labels[LABEL_CLUSTER] ?? "";
+  const stored = peekResource(state, ClusterMaintenance, id);
+  const { pause, $typeName: _, ...others } = stored?.spec ?? {};
+  if (pause !== undefined && pause.until === undefined) return;
+  const reason =
+    `machine set "${metadata.id}" was scaled down before the server's upgrade, without ` +
+    `naming its machines: run "${sh`batuta ctl cluster scale ${id} --remove MACHINE`}" or raise ` +
+    `its size, and resume the cluster${pause?.reason ? `; earlier pause: ${pause.reason}` : ""}`;
+  const { labels = {}, annotations = {} } = stored?.metadata ?? {};
+  await putResource(state, ClusterMaintenance, {
+    id,
+    labels,
+    annotations,
+    spec: { ...others, pause: { reason } },
+  });
+}
+
+/** Returns the surplus that remains. */
+async function convert(state: StateCore, set: SetResource): Promise<number> {
+  for (const node of listNamed(set, listNodes(state, set))) {
+    const next: Metadata = readAutoscaling(set)
+      ? { ...node, phase: "tearingDown" }
+      : scaledDown(node, sizeOf(set));
+    await state.update(draftOf(MachineSetNode, next, { spec: {} }), { owner: node.owner });
+  }
+  const surplus = Math.max(0, surplusOf(set, listNodes(state, set)));
+  if (surplus > 0) await pause(state, set);
+  const { [ANNOTATION_LEAVE_FIRST]: marks, ...annotations } = set.metadata.annotations;
+  if (marks !== undefined) {
+    const draft = draftOf(MachineSet, set.metadata, { spec: set.spec, annotations });
+    await state.update(draft, { keepsVersion: true });
+  }
+  return surplus;
+}
+
+async function dropEarlyReleases(state: StateCore): Promise<number> {
+  const early = state.snapshot(NodeForceDestroyRequest).filter(({ metadata: { id } }) =>
+    [MachineSetNode, ClusterMachine].every((type) =>
+      peekResource(state, type, id)?.metadata.phase === "running"
+    )
+  );
+  for (const { metadata } of early) {
+    await removeResource(state, NodeForceDestroyRequest, metadata.id);
+  }
+  return early.length;
+}
+
+/** Also drops the releases of staying machines, which would force the removals that it stores. */
+export const namedRemovals: Migration = {
+  name: "scale-downs",
+  async run(state) {
+    const dropped = await dropEarlyReleases(state);
+    const surpluses = new Map<string, number>();
+    for (const { metadata: { id }, spec } of listResources(state, MachineSetAllocation)) {
+      const set = peekResource(state, MachineSet, id);
+      if (spec.unnamedSurplus !== undefined || set?.metadata.phase !== "running") continue;
+      surpluses.set(id, await convert(state, set));
+    }
+    return dropped + await rewrite(
+      state,
+      MachineSetAllocation,
+      ({ metadata, spec }) => ({
+        spec: { ...spec, unnamedSurplus: surpluses.get(metadata.id) ?? 0 },
+      }),
+      ({ id }) => surpluses.has(id),
+    );
+  },
+};
