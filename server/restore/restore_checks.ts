@@ -33,7 +33,7 @@ import { StagedUpgradeCommandSpec_Verb as Verb } from "../../proto/gen/batuta/st
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import {
@@ -47,8 +47,9 @@ import { findOtherCordons } from "./cordons.ts";
 import type { Difference } from "./newer_versions.ts";
 import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";
+import { surplusOf } from "../../resources/cluster/set_allocation.ts";
 
 /** The dependencies of the restore checks. */
 export interface RestoreCheckOptions extends ReadBackPorts {
@@ -81,14 +82,30 @@ async function pauseStagedUpgrades(state: StateCore): Promise<void> {
   }
 }
 
-/** The user may have canceled a removal after the backup, which leaves no trace on the machine. */
+/** The user may have canceled a removal or replacement after the backup, which leaves no trace. */
 function describeRemovals(state: StateCore, cluster: string): string[] {
   return listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster })
-    .filter(({ metadata }) => isRemovalCancelable(metadata))
-    .map(({ metadata: { id } }) =>
-      `machine ${id} was being removed at the time of the backup, and resuming the cluster wipes ` +
+    .filter(({ metadata }) =>
+      isRemovalCancelable(metadata) ||
+      metadata.phase === "running" && ANNOTATION_REPLACE in metadata.annotations
+    )
+    .map(({ metadata: { id, phase } }) =>
+      `machine ${id} was being ${
+        phase === "running" ? "replaced" : "removed"
+      } at the time of the backup, and resuming the cluster wipes ` +
       `it: "${sh`batuta ctl machine wipe ${id} --cancel`}" keeps it`
     );
+}
+
+/** The machines of a scale-down are not stored yet in a backup of an older release. */
+function describeSurpluses(state: StateCore, cluster: string): string[] {
+  return listResources(state, MachineSet, { [LABEL_CLUSTER]: cluster }).filter((set) => {
+    const nodes = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.metadata.id });
+    return surplusOf(set, nodes.map(({ metadata }) => metadata)) > 0;
+  }).map(({ metadata: { id } }) =>
+    `machine set ${id} was scaling down at the time of the backup, and resuming the cluster may ` +
+    `wipe machines: see "${sh`batuta ctl explain cluster ${cluster}`}"`
+  );
 }
 
 /**
@@ -105,7 +122,7 @@ export async function beginRestoreChecks(state: StateCore, nowMs: number): Promi
     const earlier = isPaused ? maintenance?.pause : undefined;
     const ownsPause = earlier?.isAutomatic ?? true;
     const pending = machines.map(({ metadata }) => metadata.id);
-    const differences = describeRemovals(state, id);
+    const differences = [...describeRemovals(state, id), ...describeSurpluses(state, id)];
     await putResource(state, RestoreCheck, { id, spec: { pending, ownsPause, differences } });
     // A user's pause keeps its reason, but loses its end time and its exceptions.
     const userPause = { reason: earlier?.reason ?? "", isAutomatic: false };
