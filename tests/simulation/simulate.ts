@@ -23,6 +23,7 @@ import { simulateKubernetesUpgrade } from "./kubernetes_upgrade.ts";
 import { simulatePowerCycle } from "./power_cycle/power_cycle.ts";
 import { simulateSafety } from "./safety/safety.ts";
 import { simulateRollout } from "./rollout.ts";
+import { simulateServices } from "./services/history.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
 import { simulateStagedUpgrade } from "./staged_upgrades/staged_upgrade.ts";
 import { simulateUpgrade } from "./upgrade.ts";
@@ -44,6 +45,7 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["restore", simulateRestore],
   ["rotation", simulateRotation],
   ["safety", simulateSafety],
+  ["services", simulateServices],
   ["staged-upgrade", simulateStagedUpgrade],
   ["upgrade", simulateUpgrade],
 ]);

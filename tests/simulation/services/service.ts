@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Generates a Soul Stack service from the constructs of the language. Each part of it writes the
+ * configuration of some daemons, and makes them load it.
+ *
+ * @module
+ */
+
+import { MAIN, MANIFEST, type Texts } from "../../../soulstack/destiny/testing.ts";
+import type { Chance } from "../chance.ts";
+
+type Task = Readonly<Record<string, unknown>>;
+
+export interface Part {
+  readonly name: string;
+  readonly daemons: readonly string[];
+  /** How the tasks are repeated for each daemon. */
+  readonly repeat: "copies" | "destiny" | "loop" | "changed items";
+  /** How a daemon gets its configuration. A chain builds it first, in a handler of its own. */
+  readonly load: "restart" | "stop and start" | "chain" | "stop first";
+  /** Blocks with `always` around the load, the innermost first. */
+  readonly guards: readonly ("pause" | "drain")[];
+  readonly serial: number | "50%" | undefined;
+  /** Whether `serial` covers the writing too, or only the handler. */
+  readonly isAllSerial: boolean;
+  /** A further handler, which copies the configurations to a registry. */
+  readonly publish: "run_once" | "delegated" | "delegated once" | undefined;
+  readonly nesting: "none" | "block" | "include";
+  /** Ends the names of the tasks. Without it they have none. */
+  readonly label: string | undefined;
+}
+
+const SID = "${ soulprint.self.sid }";
+
+export function randomPart(chance: Chance, name: string): Part {
+  const repeat = chance.pick(["copies", "destiny", "loop", "changed items"]);
+  const guards = chance.pick([[], [], ["pause"], ["drain"], ["pause", "drain"]]);
+  const load = chance.pick(["restart", "restart", "stop and start", "chain", "stop first"]);
+  return {
+    name,
+    daemons: Array.from({ length: 1 + chance.below(3) }, (_, index) => `${name}_${index}`),
+    repeat: load === "stop first" && repeat === "changed items" ? "loop" : repeat,
+    load,
+    // A destiny cannot select hosts.
+    guards: guards.filter((each) => repeat !== "destiny" || each !== "drain"),
+    serial: chance.pick([undefined, undefined, 1, 1, 2, "50%"]),
+    isAllSerial: chance.happens(0.5) || repeat === "destiny" || load === "stop first",
+    publish: chance.pick([undefined, undefined, "run_once", "delegated", "delegated once"]),
+    nesting: chance.pick(["none", "block", "include"]),
+    label: chance.pick(["", ` ${name}`, ` ${name}`, undefined]),
+  };
+}
+
+function command({ label }: Part, cmd: string, args: string[], keys: Task = {}): Task {
+  const name = label === undefined ? undefined : cmd + label;
+  return { name, module: "core.exec.run", params: { cmd, args }, ...keys };
+}
+
+/** Puts keys on a single task itself, and on a block around several. */
+function withKeys(tasks: Task[], keys: Task): Task[] {
+  return [{ ...tasks.length === 1 ? tasks[0] : { block: tasks }, ...keys }];
+}
+
+function guarded(part: Part, subject: string, tasks: Task[]): Task[] {
+  return part.guards.reduce((inner, guard) => {
+    const step = (verb: string) =>
+      command(part, verb, [subject, SID], guard === "drain" ? { delegate_to: "lb" } : {});
+    const always = [step(guard === "drain" ? "enable" : "resume")];
+    return [{ block: [step(guard), ...inner], always }];
+  }, tasks);
+}
+
+function versionOf(daemon: string): string {
+  return `\${ input.versions[${daemon}][soulprint.self.sid] }`;
+}
+
+/** Returns the tasks for one daemon, or with `loop` for all. */
+function update(
+  part: Part,
+  daemon: string,
+  content: string,
+  register: string,
+  loop?: Task,
+): Task[] {
+  const params = { path: `/${daemon}`, content };
+  const write = { module: "core.file.present", register, loop, params };
+  const items = part.repeat === "changed items"
+    ? { ...loop, index_as: "at", when: `register.${register}[at].changed` }
+    : loop;
+  const step = (verb: string, keys?: Task) =>
+    command(part, verb, [daemon], { loop: items, ...keys });
+  const guard = (...tasks: Task[]) => guarded(part, loop ? part.name : daemon, tasks);
+  const handler = (source: string, ...tasks: Task[]) =>
+    withKeys(guard(...tasks), {
+      onchanges: [source],
+      serial: part.isAllSerial ? undefined : part.serial,
+    });
+  switch (part.load) {
+    case "restart":
+      return [write, ...handler(register, step("restart"))];
+    case "stop and start":
+      return [write, ...handler(register, step("stop"), step("start"))];
+    case "chain":
+      return [
+        write,
+        step("build", { onchanges: [register], register: `${register}_built` }),
+        ...handler(`${register}_built`, step("deploy")),
+      ];
+    case "stop first":
+      return guard(step("stop"), write, step("start"));
+  }
+}
+
+function updatesOf(part: Part): Task[] {
+  const { name, daemons, repeat } = part;
+  if (repeat === "copies") {
+    return daemons.flatMap((each) => update(part, each, versionOf(`'${each}'`), each));
+  }
+  if (repeat !== "destiny") {
+    return update(part, "${ item }", versionOf("item"), name, { items: daemons });
+  }
+  return daemons.map((daemon) => ({
+    apply: { destiny: name, input: { daemon, version: versionOf(`'${daemon}'`) } },
+    register: part.publish && daemon,
+  }));
+}
+
+function tasksOf(part: Part): Task[] {
+  const { name, daemons, repeat, serial, publish } = part;
+  const tasks = serial && part.isAllSerial
+    ? withKeys(updatesOf(part), { serial })
+    : updatesOf(part);
+  if (publish === undefined) return tasks;
+  return [
+    ...tasks,
+    command(part, "publish", publish === "delegated" ? [name, SID] : [name], {
+      onchanges: repeat === "copies" || repeat === "destiny" ? daemons : [name],
+      ...publish !== "delegated" && { run_once: true },
+      ...publish !== "run_once" && { delegate_to: "lb" },
+    }),
+  ];
+}
+
+/** Returns the source files. `isStrict` makes each command end its request. */
+export function filesOf(parts: readonly Part[], isStrict: boolean): Texts {
+  const documents: Record<string, unknown> = {};
+  const destinies = parts.filter(({ repeat }) => repeat === "destiny");
+  for (const part of destinies) {
+    const [{ name }, text] = [part, { type: "string" }];
+    const input = { daemon: text, version: text };
+    documents[`${name}/destiny.yml`] = { name, input, fail_on_exit_code: isStrict };
+    documents[`${name}/tasks/main.yml`] = update(
+      part,
+      "${ input.daemon }",
+      "${ input.version }",
+      "file",
+    );
+  }
+  const tasks = parts.flatMap((part) => {
+    const [own, on] = [tasksOf(part), ["member"]];
+    if (part.nesting === "none") return own.map((task) => ({ ...task, on }));
+    if (part.nesting === "block") return { on, block: own };
+    documents[`scenario/go/${part.name}.yml`] = own;
+    return { on, block: [{ include: `${part.name}.yml` }] };
+  });
+  const versions = { type: "object", properties: {}, additional_properties: true };
+  documents[MAIN] = { name: "go", input: { versions }, tasks };
+  const refs = destinies.map(({ name }) => `{name: ${name}, ref: v1}`);
+  return {
+    "service.yml": `${MANIFEST}fail_on_exit_code: ${isStrict}\ndestiny: [${refs}]`,
+    ...Object.fromEntries(
+      Object.entries(documents).map(([path, each]) => [path, JSON.stringify(each)]),
+    ),
+  };
+}
