@@ -276,7 +276,7 @@ async function findMembership(
   );
   const etcd: EtcdMembership = {
     cluster,
-    findAway: async () => (await listActiveSlots(labels, reader)).map(({ machine }) => machine),
+    findAway: () => listActiveSlots(labels, reader),
     memberId: identity?.spec.etcdMemberId ?? 0n,
     nodename: identity?.spec.nodename ?? "",
     addresses: identity?.spec.nodeIps ?? [],

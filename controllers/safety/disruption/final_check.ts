@@ -193,15 +193,9 @@ async function readEvidence(
   if (planes.length > 0 && applies("quorum", guarded)) {
     const announced = listUnavailable(ports.talos);
     const survey = await trySurveyEtcd(ports.talos, await listConnected(planes, reader), signal);
-    const away = [
-      ...announced,
-      ...(await listActiveSlots(labels, reader)).map(({ machine }) => machine),
-    ];
-    quorum = findQuorumRisk(
-      survey,
-      { reboots: id, isEtcdDown, controlPlanes: planes.length },
-      away,
-    );
+    const away = [...announced, ...await listActiveSlots(labels, reader)];
+    const change = { reboots: id, isEtcdDown, controlPlanes: planes.length };
+    quorum = findQuorumRisk(survey, change, away);
   }
   const data = node && applies("data", guarded)
     ? await checkData(cluster, { id, node, sinceMs: instantMs(record?.spec.since) }, context)

@@ -99,16 +99,16 @@ const PURPOSES: Readonly<Record<string, Purpose>> = {
 export async function listActiveSlots(
   labels: Readonly<Record<string, string>>,
   reader: Reader<typeof MachineSetSlots | typeof ClusterDisruptions | typeof MachineDisruption>,
-): Promise<MachineSlot[]> {
+): Promise<string[]> {
   const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const { waits = [] } =
     (await reader.find(ClusterDisruptions, labels[LABEL_CLUSTER] ?? ""))?.spec ??
       {};
-  const active: MachineSlot[] = [];
+  const active: string[] = [];
   for (const slot of slots?.spec.slots ?? []) {
     const isWaiting = waits.some(({ machine }) => machine === slot.machine) &&
       (await reader.find(MachineDisruption, slot.machine))?.spec.purpose === PURPOSES[slot.purpose];
-    if (!isWaiting) active.push(slot);
+    if (!isWaiting) active.push(slot.machine);
   }
   return active;
 }

@@ -43,7 +43,7 @@ Deno.test("listActiveSlots() omits the machines that wait for the budget", async
   put(ClusterDisruptions, "c", { waits: [{ machine: "a" }] });
   for (const id of "ab") put(MachineDisruption, id, { purpose: Purpose.CONFIG });
   const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);
-  deepStrictEqual(slots.map(({ machine }) => machine), ["b"]);
+  deepStrictEqual(slots, ["b"]);
 });
 
 Deno.test("listActiveSlots() keeps a slot if only a user's request waits for the budget", async () => {
@@ -56,7 +56,7 @@ Deno.test("listActiveSlots() keeps a slot if only a user's request waits for the
   put(ClusterDisruptions, "c", { waits: machines });
   for (const [id, purpose] of Object.entries(purposes)) put(MachineDisruption, id, { purpose });
   const slots = await listActiveSlots({ [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" }, reader);
-  deepStrictEqual(slots.map(({ machine }) => machine), ["a", "b"]);
+  deepStrictEqual(slots, ["a", "b"]);
 });
 
 Deno.test("clearRow() refuses a user's call with the first guard of its row that fails", () => {

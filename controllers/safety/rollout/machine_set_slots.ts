@@ -17,6 +17,7 @@ import {
   every,
   type FactsOf,
   first,
+  type Identified,
   many,
   one,
   parent,
@@ -55,17 +56,16 @@ import {
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
-import type { TalosTarget } from "../../../talos/target.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
 import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../health/gate.ts";
-import { findById, lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
+import { findById, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
 import { type EtcdCheck, planSlots } from "./slot_plan.ts";
 import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
-import type { SlotFields } from "./slot_state.ts";
+import { machineLockOf } from "./slot_state.ts";
 import { listConnected } from "../etcd/survey.ts";
 import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
@@ -87,6 +87,8 @@ const INPUTS = {
   health: HEALTH_SOURCES,
   peers: OTHER_TARGETS,
 };
+
+type Inputs = FactsOf<typeof INPUTS>;
 
 export function machineSetSlotsController(
   ports: HealthPorts & { readonly talos: EtcdPort; readonly clock: Clock },
@@ -127,56 +129,16 @@ export function machineSetSlotsController(
 
 async function gatherSlotFacts(
   set: Resource<typeof MachineSet>,
-  inputs: FactsOf<typeof INPUTS>,
+  inputs: Inputs,
   reader: ReaderOf<typeof INPUTS>,
   clock: Clock,
 ): Promise<SlotFacts> {
-  const { machines, statuses, summaries, stored } = inputs;
-  const maySkip = createSkipRule(inputs);
-  const connected = new Set(
-    summaries.filter(({ metadata }) => LABEL_CONNECTED in metadata.labels)
-      .map(({ metadata }) => metadata.id),
-  );
-  const broken = new Set(
-    summaries.filter(({ spec }) => storedCondition(spec, clock.nowMs()) === "broken")
-      .map(({ metadata }) => metadata.id),
-  );
-  const wereReady = new Set(
-    summaries.filter(({ metadata }) => ANNOTATION_WAS_READY in metadata.annotations)
-      .map(({ metadata }) => metadata.id),
-  );
-  const byId = new Map(statuses.map((status) => [status.metadata.id, status]));
-  const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
-  const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
-  const etcd = await findEtcdPeers(set, inputs, reader);
-  const waiting = new Set(inputs.budget?.spec.waits.map(({ machine }) => machine));
-  const hasYielded = statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
-  const rebootFree = new Set(hasYielded ? listRebootFreeRequests(statuses, inputs.configs) : []);
-  const nodes = new Map(inputs.nodes.map(({ metadata }) => [metadata.id, metadata]));
-  const members = machines.map((machine) =>
-    memberOf(machine, {
-      config: byId.get(machine.metadata.id)?.spec,
-      upgrade: upgrades.get(machine.metadata.id)?.spec,
-      holds: purposes.get(machine.metadata.id),
-    }, {
-      isLeaving: isBeingRemoved(machine.metadata, nodes.get(machine.metadata.id)),
-      isConnected: connected.has(machine.metadata.id),
-      maySkip: etcd === undefined && maySkip(machine.metadata.id),
-    })
-  ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs()))
-    .map((member) => ({
-      ...member,
-      isBroken: broken.has(member.id),
-      isNew: !wereReady.has(member.id),
-      isWaiting: waiting.has(member.id),
-      goesFirst: rebootFree.has(member.id),
-    }));
+  const { stored } = inputs;
+  const etcd = isControlPlane(set.metadata) && inputs.bootstrap?.spec.bootstrapped
+    ? await listConnected(inputs.machines, reader)
+    : undefined;
   return {
-    members: hasWaves(set, inputs.policy)
-      ? withChanges(withConfigVersions(members, inputs), inputs)
-      : hasCanary(set)
-      ? withConfigVersions(members, inputs)
-      : members,
+    members: listMembers(set, inputs, etcd !== undefined, clock.nowMs()),
     hasCanary: hasCanary(set),
     current: { slots: [], reason: "", ...stored?.spec, lastNumber: lastNumberOf(inputs) },
     limit: limitOf(set, etcd !== undefined),
@@ -193,7 +155,7 @@ async function gatherSlotFacts(
 /** As many workers reboot at once as the disruption budget allows. */
 function rebootsOf(
   set: Resource<typeof MachineSet>,
-  { disruptions, cluster, policy }: FactsOf<typeof INPUTS>,
+  { disruptions, cluster, policy }: Inputs,
 ): Pick<SlotFacts, "reboots" | "rebootLimit"> {
   const budget = disruptionBudgetOf(settingsOf(cluster?.metadata), policy, false);
   return {
@@ -212,89 +174,94 @@ function rebootsOf(
  * Another worker must be ready with that change, or with the configuration that has replaced it.
  */
 function createSkipRule(
-  { statuses, summaries, stored }: FactsOf<typeof INPUTS>,
+  { statuses, summaries, stored }: Inputs,
 ): (machine: string) => boolean {
-  const idsOf = (resources: readonly { readonly metadata: { readonly id: string } }[]) =>
-    new Set(resources.map(({ metadata }) => metadata.id));
-  const ready = idsOf(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));
+  const ready = byId(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));
   if (stored?.spec.changed.some(({ machine }) => ready.has(machine))) return () => true;
-  const outdated = idsOf(summaries.filter(({ spec }) => !spec.configUpToDate));
-  const applying = idsOf(statuses.filter(({ spec }) => spec.applyingSha256));
+  const outdated = byId(summaries.filter(({ spec }) => !spec.configUpToDate));
+  const applying = byId(statuses.filter(({ spec }) => spec.applyingSha256));
   return (machine) => ready.size > 0 && outdated.has(machine) && !applying.has(machine);
 }
 
 /** A machine that has moved here still has the numbers that it returned to its former set. */
-function lastNumberOf({ stored, statuses, upgrades }: FactsOf<typeof INPUTS>): bigint {
+function lastNumberOf({ stored, statuses, upgrades }: Inputs): bigint {
   return [...statuses, ...upgrades].reduce(
     (last, { spec: { returnedSlot = 0n } }) => returnedSlot > last ? returnedSlot : last,
     stored?.spec.lastNumber ?? 0n,
   );
 }
 
-/** A machine's config status and upgrade, and the purpose of its slot. */
-interface SlotUsers {
-  readonly config: SlotFields | undefined;
-  readonly upgrade: SlotFields | undefined;
-  readonly holds: string | undefined;
+function byId<R extends Identified>(resources: readonly R[]): Map<string, R> {
+  return new Map(resources.map((each) => [each.metadata.id, each]));
 }
 
-function memberOf(
-  { metadata: { id } }: Resource<typeof ClusterMachine>,
-  { config, upgrade, holds }: SlotUsers,
-  { isConnected, isLeaving, maySkip }: Record<"isConnected" | "isLeaving" | "maySkip", boolean>,
-): SlotMember {
-  const { gate, returnedSlot: returned } = (holds === "upgrade" ? upgrade : config) ?? {};
-  // The upgrade goes first: the configuration may need the new Talos version.
-  const slotRequest = upgrade?.slotRequest || config?.slotRequest || undefined;
-  return {
-    id,
-    slotRequest: isLeaving ? undefined : slotRequest,
-    purpose: upgrade?.slotRequest ? "upgrade" : "",
-    returned,
-    isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && maySkip,
-    isConnected,
-    isLeaving,
-  };
-}
-
-function withConfigVersions(
-  members: readonly SlotMember[],
-  inputs: FactsOf<typeof INPUTS>,
+function listMembers(
+  set: Resource<typeof MachineSet>,
+  inputs: Inputs,
+  hasEtcd: boolean,
+  nowMs: number,
 ): SlotMember[] {
-  const desired = new Map(inputs.configs.map(({ metadata }) => [metadata.id, metadata.version]));
-  const applied = new Map(
-    inputs.statuses.filter(({ spec }) => spec.lastConfigError === "" && spec.applyingSha256 === "")
-      .map(({ metadata, spec }) => [metadata.id, spec.clusterMachineConfigVersion]),
+  const [statuses, summaries] = [byId(inputs.statuses), byId(inputs.summaries)];
+  const [configs, upgrades, nodes] = [
+    byId(inputs.configs),
+    byId(inputs.upgrades),
+    byId(inputs.nodes),
+  ];
+  const held = new Map(inputs.stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
+  const waiting = new Set(inputs.budget?.spec.waits.map(({ machine }) => machine));
+  const hasYielded = inputs.statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
+  const rebootFree = new Set(
+    hasYielded ? listRebootFreeRequests(inputs.statuses, inputs.configs) : [],
   );
-  const sent = new Map(inputs.statuses.map(({ metadata: { id }, spec }) => [
-    id,
-    Number(spec.applyingSha256 ? desired.get(id) : spec.clusterMachineConfigVersion),
-  ]));
-  const locked = lockedIn(inputs);
-  return members.map((member) => {
-    const configVersion = String(desired.get(member.id) ?? "");
-    const isUpToDate = applied.get(member.id) === configVersion && !locked.has(member.id);
-    return { ...member, configVersion, isUpToDate, sentVersion: sent.get(member.id) ?? 0 };
+  const maySkip = createSkipRule(inputs);
+  const maintenance = inputs.maintenance?.spec;
+  return inputs.machines.map(({ metadata }) => {
+    const { id } = metadata;
+    const [config, upgrade] = [statuses.get(id)?.spec, upgrades.get(id)?.spec];
+    const [summary, node] = [summaries.get(id), nodes.get(id)?.metadata];
+    const { gate, returnedSlot: returned } = (held.get(id) === "upgrade" ? upgrade : config) ?? {};
+    const isLeaving = isBeingRemoved(metadata, node);
+    const configVersion = String(configs.get(id)?.metadata.version ?? "");
+    const sentVersion = config?.applyingSha256
+      ? configVersion
+      : config?.clusterMachineConfigVersion;
+    const member = withRepair(
+      {
+        id,
+        // The upgrade goes first: the configuration may need the new Talos version.
+        slotRequest: isLeaving
+          ? undefined
+          : upgrade?.slotRequest || config?.slotRequest || undefined,
+        purpose: upgrade?.slotRequest ? "upgrade" : "",
+        returned,
+        isLeaving,
+        isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && !hasEtcd && maySkip(id),
+        isConnected: LABEL_CONNECTED in (summary?.metadata.labels ?? {}),
+        isNew: !(ANNOTATION_WAS_READY in (summary?.metadata.annotations ?? {})),
+        isBroken: summary !== undefined && storedCondition(summary.spec, nowMs) === "broken",
+        isExempt: maintenance?.pause?.except.includes(id) === true &&
+          !findMachineHold(maintenance, id, nowMs),
+        isWaiting: waiting.has(id),
+        goesFirst: rebootFree.has(id),
+        configVersion,
+        sentVersion: Number(sentVersion ?? 0),
+        isUpToDate: config?.clusterMachineConfigVersion === configVersion &&
+          !config.lastConfigError && !config.applyingSha256 && !machineLockOf(node),
+      },
+      inputs,
+      nowMs,
+    );
+    const findChange = () => findWaveChange(configs.get(id), statuses.get(id));
+    return hasWaves(set, inputs.policy) && !member.purpose ? { ...member, findChange } : member;
   });
-}
-
-function withChanges(members: readonly SlotMember[], inputs: FactsOf<typeof INPUTS>): SlotMember[] {
-  const configs = new Map(inputs.configs.map((config) => [config.metadata.id, config]));
-  const statuses = new Map(inputs.statuses.map((status) => [status.metadata.id, status]));
-  return members.map((member) =>
-    member.purpose ? member : {
-      ...member,
-      findChange: () => findWaveChange(configs.get(member.id), statuses.get(member.id)),
-    }
-  );
 }
 
 /**
  * A repair holds its slot for as long as its case needs one. While its machine still serves and is
  * not drained, a change goes first: the repair's guards may wait for that fix.
  */
-function withRepair(member: SlotMember, inputs: FactsOf<typeof INPUTS>): SlotMember {
-  const { repairs, stored, summaries, disruptions } = inputs;
+function withRepair(member: SlotMember, inputs: Inputs, nowMs: number): SlotMember {
+  const { maintenance, repairs, stored, summaries, disruptions } = inputs;
   const yields = () =>
     findById(summaries, member.id)?.spec.degradedSince &&
     findById(disruptions, member.id)?.spec.step !== Step.READY &&
@@ -307,31 +274,8 @@ function withRepair(member: SlotMember, inputs: FactsOf<typeof INPUTS>): SlotMem
     return { ...member, returned: open === undefined ? slot.number : undefined };
   }
   if (open?.step !== "queued" || member.isLeaving) return member;
-  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE };
-}
-
-function withExemption(
-  member: SlotMember,
-  { maintenance }: FactsOf<typeof INPUTS>,
-  nowMs: number,
-): SlotMember {
-  const spec = maintenance?.spec;
-  if (member.purpose === REPAIR_PURPOSE) {
-    return { ...member, isExempt: findRepairHold(spec, nowMs) === undefined };
-  }
-  if (!spec?.pause?.except.includes(member.id)) return member;
-  return { ...member, isExempt: findMachineHold(spec, member.id, nowMs) === undefined };
-}
-
-/** The connected control planes; absent for workers, and before etcd is bootstrapped. */
-async function findEtcdPeers(
-  { metadata }: Resource<typeof MachineSet>,
-  { machines, bootstrap }: FactsOf<typeof INPUTS>,
-  reader: ReaderOf<typeof INPUTS>,
-): Promise<readonly TalosTarget[] | undefined> {
-  if (!isControlPlane(metadata)) return undefined;
-  if (bootstrap?.spec.bootstrapped !== true) return undefined;
-  return await listConnected(machines, reader);
+  const isExempt = findRepairHold(maintenance?.spec, nowMs) === undefined;
+  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE, isExempt };
 }
 
 /**

@@ -217,7 +217,7 @@ async function hasUnfinishedUpgrade(
 }
 
 /** The IDs of the locked machines. */
-export function lockedIn({ nodes }: Members): Set<string> {
+function lockedIn({ nodes }: Members): Set<string> {
   const locked = nodes.filter(({ metadata }) => machineLockOf(metadata) !== undefined);
   return new Set(locked.map(({ metadata }) => metadata.id));
 }

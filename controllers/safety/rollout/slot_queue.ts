@@ -38,7 +38,7 @@ export interface SlotMember extends WaveMember {
   readonly isWaiting?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
-  /** In a set with a canary: the newest version that the machine may have received. */
+  /** The newest version that the machine may have received. */
   readonly sentVersion?: number;
 }
 
