@@ -21,6 +21,9 @@ import {
   ZERO,
 } from "./testing_procedure.ts";
 import { LOST_MS, YIELD_MS } from "./timers.ts";
+import { create } from "@bufbuild/protobuf";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { liveStatus } from "../health/testing.ts";
 
 const NO_SLOT = { slots: undefined };
 const NO_BUDGET = { budget: undefined };
@@ -122,3 +125,27 @@ for (const [name, [fields, facts, expected]] of Object.entries(CASES)) {
     strictEqual([Step[step], RebootSlot[rebootSlot], plan.action?.call].join(" ").trim(), expected);
   });
 }
+
+Deno.test("only a ready worker without a slot, far back in the queue, runs no timer", () => {
+  const polls = (fields: Fields, facts: Partial<ProcedureFacts>, queue = "abcm") => {
+    const waits = [...queue].map((machine) => ({
+      machine,
+      reasonCode: "WaitingForDisruptionBudget",
+    }));
+    const plan = planFor(fields, {
+      budget: create(ClusterDisruptions.schema, { waits }),
+      ...facts,
+    });
+    return "retryAfterMs" in plan;
+  };
+  const controlPlane = { etcd: undefined, hasApi: true };
+  strictEqual(polls({}, {}), false);
+  ok(polls({}, {}, "m"));
+  ok(polls({}, REBOOT));
+  ok(polls({}, LOCKED));
+  ok(polls({}, UNREADY));
+  ok(polls({}, { evidence: { live: undefined } }));
+  ok(polls({}, { evidence: { live: liveStatus(true), controlPlane } }));
+  ok(polls({ cordoned: true }, {}));
+  ok(polls({ step: Step.INSPECT }, {}));
+});

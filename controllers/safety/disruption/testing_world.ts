@@ -36,6 +36,10 @@ import {
 } from "../../../resources/labels.ts";
 import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ok } from "node:assert/strict";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
 const CHECKS = JSON.stringify([{
@@ -154,4 +158,34 @@ function createStore(planes: string) {
       ),
   } as unknown as Reader<ResourceType>;
   return { put, edit, reader };
+}
+
+/** The facts that a controller reads about one stored resource. */
+export async function gather({ reader }: World, controller: Controller, id: string) {
+  ok(controller.shape !== "collector");
+  const primary = await reader.find(controller.primary, id);
+  ok(primary);
+  const { signal } = new AbortController();
+  const inputs = await readInputs(controller.inputs, primary, reader);
+  const facts: unknown = {
+    ...inputs,
+    ...await controller.gather?.(primary, reader, { inputs, signal }),
+  };
+  return { primary, facts, signal };
+}
+
+/** Reconciles one resource once, without an engine, and stores the output; absent if there is none. */
+export async function reconcile<T extends ResourceType>(
+  world: World,
+  controller: Controller,
+  output: T,
+  id: string,
+) {
+  ok(controller.shape !== "collector");
+  const { primary, ...options } = await gather(world, controller, id);
+  const plan = controller.plan(primary, options.facts) as Plan<T, object>;
+  if (plan.kind !== "write") return undefined;
+  const result = plan.action && await controller.act?.(primary, plan.action, options);
+  const { spec } = world.put(output, id, { ...plan.spec, ...result ?? {} } as SpecInit<T>);
+  return { spec, retryAfterMs: plan.retryAfterMs };
 }
