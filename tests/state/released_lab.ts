@@ -5,11 +5,12 @@
 import { notStrictEqual } from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 import { FORMAT } from "../../lib/cosi/store/format.ts";
-import { endChild } from "../support/child_process.ts";
 import { freeTcpPort } from "../support/ports.ts";
-import { within } from "../support/server_process.ts";
+import { startProgram } from "../support/sign_in_server.ts";
 import { type StoredState, USER_TYPES } from "../support/stored_state.ts";
 import { FIRST_RELEASE, programOf, RELEASES, run } from "./release.ts";
+
+const LAB_DEADLINE_MS = 600_000;
 
 /** These have neither server backups nor a RiskPolicy. */
 const EARLY_RELEASES = [FIRST_RELEASE, RELEASES["0.1.0"], RELEASES["0.2.0"]];
@@ -38,24 +39,18 @@ export async function recordState(
   const ctl = (...args: string[]) =>
     run(source, deno, ...main, "ctl", ...args, "--endpoint", `http://${api}`);
   const list = (type: string) => ctl("list", type, "-oyaml");
-  const offline = isFirst ? [] : ["--no-download"];
-  const lab = new Deno.Command(deno, {
-    args: [...main, "lab", "--state", folder, "--api-bind", api, ...offline],
-    cwd: source,
-    stdout: "null",
-  }).spawn();
-  try {
-    const isReady = async () =>
-      (await list("clusterstatuses").catch(() => "")).includes(" ready: true");
-    await within(300_000, "the release's cluster is ready", isReady);
-    if (!isEarly) await ctl("backup", "create");
-    await Deno.mkdir(`${folder}/expected`);
-    for (const type of [...USER_TYPES, "clustermachines", ...isEarly ? [] : ["riskpolicies"]]) {
-      await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
-    }
-  } finally {
-    await endChild(lab, "SIGTERM");
+  const flags = isFirst ? [] : ["--no-download", "--no-kubernetes"];
+  await using cleanup = new AsyncDisposableStack();
+  const command = [deno, ...main, "lab", "--state", folder, "--api-bind", api, ...flags];
+  const lab = startProgram(cleanup, command, {}, LAB_DEADLINE_MS);
+  await lab.prints(/cluster "lab" is running/);
+  if (!isFirst) await ctl("cluster", "backup", "lab");
+  if (!isEarly) await ctl("backup", "create");
+  await Deno.mkdir(`${folder}/expected`);
+  for (const type of [...USER_TYPES, "clustermachines", ...isEarly ? [] : ["riskpolicies"]]) {
+    await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
   }
+  await lab.stop();
   const key = Uint8Array.fromBase64((await Deno.readTextFile(`${folder}/state.key`)).trim());
   const format = await Deno.readTextFile(`${source}/lib/cosi/store/format.ts`).catch(() => "");
   const hasCurrentFormat = format.includes(`const FORMAT = ${FORMAT};`);
