@@ -2,7 +2,8 @@
 
 /**
  * The settings of a cluster that Omni's API has no field for. An entry in {@linkcode SETTINGS}
- * gives a setting its type, default, validation and documentation.
+ * gives a setting its type, default and validation, its option of `cluster set`, its form field, its
+ * row in `cluster show`, and its entries in the template schema and the reference.
  *
  * They are stored as annotations, because `omnictl` keeps those in templates and in a
  * read-modify-write, but drops the fields that it does not know.
@@ -16,10 +17,38 @@ import { parseDuration } from "../../lib/lang/duration.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
 
+/** The headings in the CLI's help, in `cluster show` and in the web interface. */
+export const SETTING_GROUPS = [
+  "Network",
+  "Upgrades",
+  "Images",
+  "Safety",
+  "Disruptions",
+  "Adoption",
+] as const;
+
+export type SettingGroup = typeof SETTING_GROUPS[number];
+
 /** The declaration of a setting. */
 export interface Setting {
   readonly key: `batuta.altlinux.org/${string}`;
+  readonly label: string;
+  readonly group: SettingGroup;
+  /** The option of `cluster set`. A setting without one is written as a part of other commands. */
+  readonly flag?: `--${string} <${string}>`;
+  /** Only for an option that does more than store its value. It needs its own parser and form. */
+  readonly flagHelp?: string;
   readonly description: string;
+  /** All valid values. */
+  readonly choices?: readonly string[];
+  readonly examples?: readonly string[];
+  readonly isMultiline?: true;
+  /** The text to show for an absent annotation. */
+  readonly fallback?: string;
+  /** Like "default", this value of the option removes the annotation. */
+  readonly resetWord?: string;
+  /** Whether nothing is lost if a file drops this value, such as the trigger of a past retry. */
+  readonly mayBeOmitted?: (text: string) => boolean;
   /** A MachineSet or a MachineSetNode may override the cluster's value. */
   readonly isPerMachine?: true;
   /** Completes "must be", and tests a text. */
@@ -57,7 +86,11 @@ export function isEndpointUrl(text: string): boolean {
 function oneOf<const T extends readonly string[]>(...words: T) {
   const read = (text?: string) => words.find((word): word is T[number] => word === text);
   const syntax = `one of ${words.map((word) => `"${word}"`).join(", ")}`;
-  return { read, syntax: [syntax, (text: string) => read(text) !== undefined] } as const;
+  return {
+    read,
+    choices: words,
+    syntax: [syntax, (text: string) => read(text) !== undefined],
+  } as const;
 }
 
 function isSelector(text: string): boolean {
@@ -67,6 +100,11 @@ function isSelector(text: string): boolean {
     return false;
   }
 }
+
+const BOOLEAN = {
+  choices: ["true", "false"],
+  syntax: ['"true" or "false"', (text: string) => text === "true" || text === "false"],
+} as const;
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 
@@ -80,26 +118,42 @@ const INSTALLER =
 export const SETTINGS = {
   endpoint: {
     key: "batuta.altlinux.org/endpoint",
+    label: "Endpoint",
+    group: "Network",
+    flag: "--control-plane-endpoint <url>",
+    flagHelp:
+      'VIP or DNS name at which nodes reach the Kubernetes API; "server" for its load balancer',
     description: "the URL of its Kubernetes API, in place of the server's load balancer.",
-    syntax: [URL_SYNTAX, isEndpointUrl],
-  },
-  issuer: {
-    key: "batuta.altlinux.org/service-account-issuer",
-    description: "the issuer and audience of service account tokens, if not the endpoint.",
     syntax: [URL_SYNTAX, isEndpointUrl],
   },
   formerEndpoints: {
     key: "batuta.altlinux.org/former-endpoints",
+    label: "Former endpoints",
+    group: "Network",
     description: "comma-separated earlier endpoints, whose hosts stay in the certificates.",
     syntax: [`${URL_SYNTAX}, or several`, (text) => listOf(text).every(isEndpointUrl)],
     read: listOf,
   },
+  issuer: {
+    key: "batuta.altlinux.org/service-account-issuer",
+    label: "Token issuer",
+    group: "Network",
+    description: "the issuer and audience of service account tokens, if not the endpoint.",
+    syntax: [URL_SYNTAX, isEndpointUrl],
+  },
   talosClusterName: {
     key: "batuta.altlinux.org/talos-cluster-name",
+    label: "Talos cluster name",
+    group: "Adoption",
     description: "its name in the machine configurations, if that is not its ID.",
   },
   contract: {
     key: "batuta.altlinux.org/config-contract",
+    label: "Version contract",
+    group: "Upgrades",
+    flag: "--contract <version>",
+    flagHelp: "Talos version whose defaults the cluster has, such as v1.13",
+    mayBeOmitted: () => true,
     description: "the Talos version whose defaults its machine configurations have. " +
       "Removing the annotation keeps the present one.",
     syntax: [
@@ -109,6 +163,8 @@ export const SETTINGS = {
   },
   secretDocuments: {
     key: "batuta.altlinux.org/secret-documents",
+    label: "Secret documents",
+    group: "Adoption",
     description: "the Talos 1.14 documents that hold its identity and secrets, or `none`. " +
       "The rest is in v1alpha1. An adoption sets it.",
     isPerMachine: true,
@@ -122,44 +178,73 @@ export const SETTINGS = {
   },
   podAdmin: {
     key: "batuta.altlinux.org/pod-admin",
+    label: "Pod admin role",
+    group: "Adoption",
+    mayBeOmitted: (text) => text === "remove",
     description: "`keep` gives the role `os:admin` to pods with Talos API access; only an " +
       "adoption can set that. `remove` does so until the adoption is finished.",
     syntax: ['"keep" or "remove"', (text) => text === "keep" || text === "remove"],
   },
   deletionProtection: {
     key: "batuta.altlinux.org/deletion-protection",
+    label: "Deletion protection",
+    group: "Safety",
+    flag: "--deletion-protection <switch>",
+    flagHelp: '"on" refuses to delete the cluster; or "off"',
     description: "`true` refuses its deletion, and that of its whole control plane; `false` " +
       "allows it. The default is the server's `risks.deletionProtection`.",
-    syntax: ['"true" or "false"', (text) => text === "true" || text === "false"],
+    ...BOOLEAN,
     read: (text) => text === undefined ? undefined : text !== "false",
   },
   defaultBackups: {
     key: "batuta.altlinux.org/default-backups",
-    description: "`false` exempts it from the server's `etcdBackup.defaultInterval`.",
-    syntax: ['"true" or "false"', (text) => text === "true" || text === "false"],
+    label: "Default backups",
+    group: "Safety",
+    flag: "--default-backups <boolean>",
+    description: "`false` exempts the cluster from the server's `etcdBackup.defaultInterval`.",
+    ...BOOLEAN,
     read: (text) => text !== "false",
   },
   releaseChannel: {
     key: "batuta.altlinux.org/release-channel",
+    label: "Channel",
+    group: "Upgrades",
+    flag: "--channel <name>",
+    flagHelp: '"patch" follows the newest patch releases; "none" stops',
+    choices: ["patch"],
     description: "`patch` upgrades it to the newest patch releases automatically.",
     syntax: ['"patch"; remove the annotation to follow no channel', (text) => text === "patch"],
   },
   releaseDelayMs: {
     key: "batuta.altlinux.org/release-delay",
+    label: "Channel delay",
+    group: "Upgrades",
+    flag: "--channel-delay <duration>",
+    flagHelp: "wait this long after a release (default: 7d)",
     description: "how long its release channel waits after a release; `7d` by default.",
     ...duration("7d", "a duration of at most a year, such as 36h or 7d", 366),
   },
   patchReleases: {
     key: "batuta.altlinux.org/patch-releases",
-    description: "`channel` lets its release channel upgrade it although a git source manages it.",
+    label: "Patch releases",
+    group: "Upgrades",
+    flag: "--patch-releases <owner>",
+    choices: ["channel"],
+    description: "`channel` lets the release channel upgrade a cluster that a git source manages.",
     syntax: ['"channel"; remove the annotation to pin the versions', (text) => text === "channel"],
   },
   upgradeAttempt: {
     key: "batuta.altlinux.org/upgrade-attempt",
+    label: "Upgrade attempt",
+    group: "Upgrades",
+    mayBeOmitted: () => true,
     description: "set a new value to retry failed upgrades.",
   },
   autoRevertMs: {
     key: "batuta.altlinux.org/auto-revert",
+    label: "Auto-revert",
+    group: "Safety",
+    flag: "--auto-revert <duration>",
     description:
       "reverts a config patch after it has broken a machine for this long, such as `1m`.",
     syntax: [
@@ -170,6 +255,9 @@ export const SETTINGS = {
   },
   probeImage: {
     key: "batuta.altlinux.org/probe-image",
+    label: "Probe image",
+    group: "Safety",
+    flag: "--probe-image <image>",
     description:
       "an image with Perl for the pods that test the pod network; the kubelet's by default.",
     syntax: [
@@ -180,7 +268,10 @@ export const SETTINGS = {
   },
   maxUnavailable: {
     key: "batuta.altlinux.org/max-unavailable",
-    description: "its disruption budget: how many machines may be down at once, or `unlimited`.",
+    label: "Max unavailable",
+    group: "Disruptions",
+    flag: "--max-unavailable <number>",
+    description: "the disruption budget: how many machines may be down at once, or `unlimited`.",
     syntax: [
       'a number from 1 to 9999, or "unlimited"',
       (text) => /^(?:[1-9]\d{0,3}|unlimited)$/.test(text),
@@ -190,6 +281,10 @@ export const SETTINGS = {
   },
   failureDomain: {
     key: "batuta.altlinux.org/failure-domain",
+    label: "Failure domain",
+    group: "Disruptions",
+    flag: "--failure-domain <label>",
+    examples: ["topology.kubernetes.io/zone"],
     description: "a node or machine label. Machines are down at once only if they share its value.",
     syntax: [
       "a label key such as topology.kubernetes.io/zone",
@@ -198,34 +293,59 @@ export const SETTINGS = {
   },
   healthChecks: {
     key: "batuta.altlinux.org/health-checks",
-    description: "presets and CEL conditions that must hold before a machine is taken down.",
+    label: "Health checks",
+    group: "Disruptions",
+    flag: "--health-checks <checks>",
+    isMultiline: true,
+    fallback: "none",
+    resetWord: "none",
+    description:
+      "conditions that must hold before a machine is taken down: `rook-ceph`, `longhorn`, " +
+      "`cloudnative-pg`, or a YAML list of CEL checks.",
   },
   drain: {
     key: "batuta.altlinux.org/drain",
+    label: "Drain",
+    group: "Disruptions",
+    flag: "--drain <mode>",
     description: "`strict`, `basic` or `none`. The default follows `risks.strictDisruptions`.",
     isPerMachine: true,
     ...oneOf("strict", "basic", "none"),
   },
   drainPodSelector: {
     key: "batuta.altlinux.org/drain-pod-selector",
+    label: "Pod selector",
+    group: "Disruptions",
+    flag: "--drain-pod-selector <selector>",
     description: "a label selector. A drain evicts only the pods that match it.",
     isPerMachine: true,
     syntax: ["a label selector such as app!=rook-ceph-osd", isSelector],
   },
-  rebootMode: {
-    key: "batuta.altlinux.org/reboot-mode",
-    description: "`powercycle` reboots through the firmware instead of kexec; or `default`.",
-    isPerMachine: true,
-    ...oneOf("default", "powercycle"),
-  },
   drainTimeoutMs: {
     key: "batuta.altlinux.org/drain-timeout",
+    label: "Drain timeout",
+    group: "Disruptions",
+    flag: "--drain-timeout <duration>",
     description: "how long a drain may take.",
     isPerMachine: true,
     ...duration("5m", "a duration such as 10m"),
   },
+  rebootMode: {
+    key: "batuta.altlinux.org/reboot-mode",
+    label: "Reboot mode",
+    group: "Disruptions",
+    flag: "--reboot-mode <mode>",
+    fallback: "default",
+    description: "`powercycle` reboots through the firmware instead of kexec; or `default`.",
+    isPerMachine: true,
+    ...oneOf("default", "powercycle"),
+  },
   rebootAnyway: {
     key: "batuta.altlinux.org/reboot-anyway",
+    label: "Reboot anyway",
+    group: "Disruptions",
+    flag: "--reboot-anyway <when>",
+    mayBeOmitted: (text) => text !== "always",
     description: "`always`, or a Talos version. The machine reboots when its drain times out.",
     isPerMachine: true,
     syntax: [
@@ -235,6 +355,9 @@ export const SETTINGS = {
   },
   schematic: {
     key: "batuta.altlinux.org/schematic",
+    label: "Base schematic",
+    group: "Images",
+    flag: "--schematic <id>",
     description: "the ID of the base schematic.",
     isPerMachine: true,
     syntax: [
@@ -244,6 +367,9 @@ export const SETTINGS = {
   },
   kernelArgs: {
     key: "batuta.altlinux.org/kernel-args",
+    label: "Kernel arguments",
+    group: "Images",
+    flag: "--kernel-args <arguments>",
     description:
       "the extra kernel arguments of machines without KernelArgs. Empty keeps their own.",
     isPerMachine: true,
@@ -255,6 +381,10 @@ export const SETTINGS = {
   },
   overlay: {
     key: "batuta.altlinux.org/overlay",
+    label: "Board overlay",
+    group: "Images",
+    flag: "--overlay <yaml>",
+    isMultiline: true,
     description:
       "YAML with the `name`, `image` and `options` of a board's overlay. Absent fields " +
       "keep the machine's own.",
@@ -263,6 +393,9 @@ export const SETTINGS = {
   },
   installerImage: {
     key: "batuta.altlinux.org/installer-image",
+    label: "Custom installer",
+    group: "Images",
+    flag: "--installer-image <image>",
     description: "a custom installer for installations and upgrades: a repository, or an image " +
       "with `{{.Version}}` in its tag. Empty selects the cluster's image factory.",
     isPerMachine: true,
@@ -274,6 +407,8 @@ export const SETTINGS = {
   },
   imageJoinUrl: {
     key: "batuta.altlinux.org/image-join-url",
+    label: "Image join URL",
+    group: "Images",
     description: "a new value rebuilds the installed images with the server's join URL.",
     isPerMachine: true,
   },
@@ -304,4 +439,12 @@ export function checkSettings(scope: "cluster" | "machine") {
       refuse(`metadata.annotations["${key}"]`, `must be ${syntax[0]}`, text.slice(0, 200));
     }
   };
+}
+
+/** The settings that a resource loses if it gets other annotations. */
+export function listDroppedSettings(before: Annotated, after: Annotated): Setting[] {
+  return Object.values<Setting>(SETTINGS).filter(({ key, mayBeOmitted }) => {
+    const text = before?.annotations[key];
+    return text !== undefined && after?.annotations[key] === undefined && !mayBeOmitted?.(text);
+  });
 }

@@ -4,7 +4,8 @@
 
 import { codeOf, detailOf, formatError } from "../../lib/base/errors.ts";
 import { findNearest } from "../../lib/base/nearest.ts";
-import type { JsonSchema } from "../../lib/lang/json_schema.ts";
+import { type JsonSchema, orEmpty } from "../../lib/lang/json_schema.ts";
+import { type Setting, SETTINGS } from "../cluster/settings.ts";
 import { StepBudget, type YamlNode } from "../../lib/lang/yaml/node.ts";
 import { parseYaml } from "../../lib/lang/yaml/parse.ts";
 import { isNull } from "../../lib/lang/yaml/resolve.ts";
@@ -50,9 +51,23 @@ type Features = Part<ClusterDocument, "features">;
 
 const DESCRIBED = { labels: PAIRS, annotations: PAIRS };
 
+/** Editors complete the keys of these settings, and show their descriptions. */
+function annotationsWith(settings: readonly Setting[]): typeof PAIRS {
+  const properties = Object.fromEntries(
+    settings.map(({ key, label, description, choices, examples = choices }) => [
+      key,
+      { ...orEmpty(TEXT.schema), description: `${label}: ${description}`, examples },
+    ]),
+  );
+  return { ...PAIRS, schema: { ...PAIRS.schema, properties } };
+}
+
 const SHARED: FieldsOf<SharedFields> = {
   name: TEXT,
-  ...DESCRIBED,
+  labels: PAIRS,
+  annotations: annotationsWith(
+    Object.values<Setting>(SETTINGS).filter((each) => each.isPerMachine),
+  ),
   patches: listOf(
     mappingOf<PatchItem>({
       name: TEXT,
@@ -99,6 +114,7 @@ const HEALTH_CHECK = mappingOf<HealthCheckItem>({
 const CLUSTER = mappingOf<ClusterDocument>({
   kind: oneOf("Cluster"),
   ...SHARED,
+  annotations: annotationsWith(Object.values(SETTINGS)),
   talos: mappingOf<Part<ClusterDocument, "talos">>({ version: TEXT }),
   kubernetes: mappingOf<Part<ClusterDocument, "kubernetes">>({
     version: TEXT,

@@ -40,14 +40,14 @@ export function findKeys(source: string): MetadataKey[] {
 export function declaredKeys(): MetadataKey[] {
   const files = listFiles().filter((file) => /^resources\/.*\.ts$/.test(file) && !isTest(file));
   const settings = Object.values<Setting>(SETTINGS).map((
-    { key, description, isPerMachine },
+    { key, description, isPerMachine, flag },
   ): MetadataKey => ({
     key,
     kind: "annotation",
     audience: "setting",
     description: `On a Cluster${
       isPerMachine ? ", MachineSet or MachineSetNode" : ""
-    }: ${description}`,
+    }: ${description}${flag ? ` Option: \`cluster set ${flag.replace(/ .*/, "")}\`.` : ""}`,
   }));
   return [...readFiles(files).values()].flatMap(findKeys).concat(settings)
     .toSorted((a, b) => a.key < b.key ? -1 : 1);

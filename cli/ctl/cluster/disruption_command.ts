@@ -4,6 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { readingCommand, yesOption } from "../options.ts";
+import { addSettingOptions } from "../setting_options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 /** The command `reboot`. */
@@ -29,24 +30,12 @@ export function rebootCommand(): CommandUnknownOpts {
 
 /** The command `disruptions`, which `show` and `set` replace. */
 export function disruptionsCommand(): CommandUnknownOpts {
-  return readingCommand(
+  const command = readingCommand(
     "disruptions",
     'show or set the disruption budget, health checks and drains of a cluster; "default" resets a setting',
   )
-    .argument("<cluster>", "cluster name")
-    .option("--max-unavailable <number>", 'how many machines may be down at once, or "unlimited"')
-    .option("--failure-domain <label>", "node label that machines must share to be down at once")
-    .option(
-      "--health-checks <checks>",
-      "rook-ceph, longhorn, cloudnative-pg, or a YAML list of checks",
-    )
-    .option("--drain <mode>", "strict, basic or none")
-    .option(
-      "--drain-pod-selector <selector>",
-      "evict only the pods that match this label selector",
-    )
-    .option("--drain-timeout <duration>", "how long a drain may take")
-    .option("--reboot-mode <mode>", '"powercycle" reboots through the firmware instead of kexec')
+    .argument("<cluster>", "cluster name");
+  return addSettingOptions(command, ["Disruptions"])
     .action(async (cluster, options) =>
       (await import("./disruptions.ts")).runClusterDisruptions(cluster, options)
     );

@@ -16,6 +16,7 @@ import {
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
+import { settingsIn, valuesByLabel } from "../../../resources/cluster/setting_fields.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -24,49 +25,21 @@ import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
+import { withSettingOptions } from "../setting_options.ts";
 import { getCluster, readCluster } from "./list.ts";
 import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 
-/** The setting of each option, and whether the case of its value matters. */
-const OPTIONS = [
-  ["maxUnavailable", SETTINGS.maxUnavailable, false],
-  ["failureDomain", SETTINGS.failureDomain, true],
-  ["healthChecks", SETTINGS.healthChecks, true],
-  ["drain", SETTINGS.drain, false],
-  ["drainPodSelector", SETTINGS.drainPodSelector, true],
-  ["drainTimeout", SETTINGS.drainTimeoutMs, false],
-  ["rebootMode", SETTINGS.rebootMode, false],
-] as const;
-
-/** The options of the settings. */
-export type DisruptionOptions = { readonly [N in (typeof OPTIONS)[number][0]]?: string };
-
-/** The annotations of a Cluster with the settings that are given. */
-export function withDisruptions(
-  before: Readonly<Record<string, string>>,
-  options: DisruptionOptions,
-): Record<string, string> {
-  const annotations = { ...before };
-  for (const [option, { key }, keepsCase] of OPTIONS) {
-    const text = options[option]?.trim();
-    const word = text?.toLowerCase();
-    if (word === "default" || word === "none" && option === "healthChecks") delete annotations[key];
-    else if (text !== undefined) annotations[key] = keepsCase ? text : text.toLowerCase();
-  }
-  return annotations;
-}
-
 /** Stores the settings that are given, which the server validates, and prints all of them. */
 export async function runClusterDisruptions(
   name: string,
-  options: ConnectOptions & OutputOptions & DisruptionOptions,
+  options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     await retryOnConflict(async () => {
       const cluster = await readCluster(state, id);
-      const annotations = withDisruptions(cluster.metadata.annotations, options);
+      const annotations = withSettingOptions(cluster.metadata.annotations, options);
       if (sameRecord(annotations, cluster.metadata.annotations)) return;
       const content = { spec: cluster.spec, annotations };
       await warnOfOwners(channel, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
@@ -114,16 +87,12 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
   };
   const checks = [data.healthChecks, ...data.healthCheckJobs.map((job) => `Job ${job}`)];
   const rows: readonly (readonly [string, string])[] = [
-    ["Max unavailable", budget],
-    ["Failure domain", data.failureDomain],
-    ["Health checks", checks.filter(Boolean).join(", ") || "none"],
-    ["Drain", data.drain],
-    ["Pod selector", data.drainPodSelector],
-    [
-      "Drain timeout",
-      metadata.annotations[SETTINGS.drainTimeoutMs.key] ?? SETTINGS.drainTimeoutMs.fallback,
-    ],
-    ["Reboot mode", data.rebootMode],
+    ...Object.entries({
+      ...valuesByLabel(settingsIn("Disruptions"), metadata.annotations),
+      [SETTINGS.maxUnavailable.label]: budget,
+      [SETTINGS.healthChecks.label]: checks.filter(Boolean).join(", ") || "none",
+      [SETTINGS.drain.label]: data.drain,
+    }),
     ...data.down.map(({ machine, purpose }) =>
       ["Down", names.inText(`${machine}: ${purpose}`)] as const
     ),
@@ -132,6 +101,6 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
     ),
   ];
   const lines = rows.filter(([, value]) => value !== "")
-    .map(([label, value]) => `${`${label}:`.padEnd(17)}${oneLine(value)}\n`);
+    .map(([label, value]) => `${`${label}: `.padEnd(17)}${oneLine(value)}\n`);
   return { data, text: lines.join("") };
 }

@@ -19,14 +19,14 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { usageError } from "../../usage.ts";
 import { readChannel, withChannel } from "../cluster/channel.ts";
 import { describeContract, readContract } from "../cluster/contract.ts";
-import { type DisruptionOptions, withDisruptions } from "../cluster/disruptions.ts";
 import { readEndpoint } from "../cluster/endpoint.ts";
 import { readSources } from "../cluster/images.ts";
 import { CHANGES, type MaintenanceSettings } from "../maintenance/change.ts";
 import { applyChange } from "../plan/change_set.ts";
+import { withSettingOptions } from "../setting_options.ts";
 
 /** The options that are stored in these two resources. */
-export interface PolicyOptions extends DisruptionOptions, MaintenanceSettings {
+export interface PolicyOptions extends MaintenanceSettings {
   readonly controlPlaneEndpoint?: string;
   readonly channel?: string;
   readonly channelDelay?: string;
@@ -56,7 +56,7 @@ export async function clusterChanges(
   options: PolicyOptions,
 ): Promise<Change[]> {
   const { controlPlaneEndpoint: url, contract, deletionProtection } = options;
-  let annotations = withDisruptions(metadata.annotations, options);
+  let annotations = withSettingOptions(metadata.annotations, options);
   if (url !== undefined) {
     const balancer = await readBalancer(state, metadata.id);
     const target = /^\s*server\s*$/i.test(url) ? balancer : readEndpoint(url);

@@ -4,10 +4,21 @@
 
 import { create } from "@bufbuild/protobuf";
 import { codeOf } from "../../../lib/base/errors.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
 import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
+import {
+  isPlainSetting,
+  settingsIn,
+  valuesByLabel,
+} from "../../../resources/cluster/setting_fields.ts";
+import {
+  type Setting,
+  type SettingGroup,
+  SETTINGS,
+  settingsOf,
+} from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { targetOf } from "../../../resources/templates/ids.ts";
@@ -33,6 +44,15 @@ function unlessDenied(error: unknown): undefined {
   if (codeOf(error) !== "permissionDenied") throw error;
 }
 
+function fieldsOf(
+  settings: readonly Setting[],
+  { annotations }: Metadata,
+): Record<string, string[]> {
+  return Object.fromEntries(
+    Object.entries(valuesByLabel(settings, annotations)).map(([label, value]) => [label, [value]]),
+  );
+}
+
 async function describeBasics(state: State, id: string): Promise<Description> {
   const [{ metadata, spec }, balancer, policy, lists, sets, names, scope] = await Promise.all([
     readCluster(state, id),
@@ -55,17 +75,24 @@ async function describeBasics(state: State, id: string): Promise<Description> {
       { target: targetOf(metadata.labels), extensions: spec.extensions }
     )),
     patches: scope?.patches.map(({ metadata }) => metadata.id) ?? null,
+    settings: Object.fromEntries(
+      Object.values<Setting>(SETTINGS).map((
+        { key },
+      ) => [key.replace(/.*\//, ""), metadata.annotations[key] ?? null]),
+    ),
   };
   const text = formatFields({
     "Talos": [data.talos],
     "Kubernetes": [data.kubernetes],
-    "Endpoint": [
+    ...fieldsOf(settingsIn("Network"), metadata),
+    [SETTINGS.endpoint.label]: [
       data.endpoint + (data.endpoint === balancer ? " (the server's load balancer)" : ""),
     ],
-    "Former endpoints": data.formerEndpoints,
-    "Token issuer": [data.issuer],
+    [SETTINGS.formerEndpoints.label]: data.formerEndpoints,
+    [SETTINGS.issuer.label]: [data.issuer],
     "VIP": [data.vip],
-    "Deletion protection": [data.deletionProtection ? "on" : "off"],
+    ...fieldsOf(settingsIn("Safety", "Adoption"), metadata),
+    [SETTINGS.deletionProtection.label]: [data.deletionProtection ? "on" : "off"],
     "Extensions": data.extensions.map(({ target, extensions }) =>
       `${names.inText(target)}: ${extensions.join(", ") || "none"}`
     ),
@@ -86,11 +113,17 @@ export async function runClusterShow(
     const section = async (key: string, heading: string, described: Promise<Description>) => (
       { key, heading, ...await described }
     );
+    const { metadata } = await readCluster(state, id);
+    const group = async (key: string, heading: SettingGroup, described: Promise<Description>) => {
+      const { data, text } = await described;
+      const fields = fieldsOf(settingsIn(heading).filter(isPlainSetting), metadata);
+      return { key, heading, data, text: text + formatFields(fields) };
+    };
     const [basics, ...sections] = await Promise.all([
       describeBasics(state, id),
-      section("channel", "Upgrades", describeChannel(state, id)),
+      group("channel", "Upgrades", describeChannel(state, id)),
       section("contract", "Version contract", describeContract(state, id)),
-      section("images", "Images", describeImages(state, id)),
+      group("images", "Images", describeImages(state, id)),
       section("disruptions", "Disruptions", describeDisruptions(state, id)),
       section("maintenance", "Maintenance", describeMaintenance(state, id, rules)),
       section("repair", "Auto-repair", describeRepairs(state, id, rules)),

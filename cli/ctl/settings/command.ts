@@ -3,6 +3,7 @@
 /** Declares `batuta ctl cluster show`, `cluster set` and `machine set`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { SETTING_GROUPS } from "../../../resources/cluster/settings.ts";
 import { collect } from "../../repeated_option.ts";
 import { CILIUM_EXAMPLE } from "../everyday.ts";
 import {
@@ -13,6 +14,7 @@ import {
   serverCommand,
   yesOption,
 } from "../options.ts";
+import { addSettingOptions } from "../setting_options.ts";
 
 /** The option `--cni`. */
 export function cniOption() {
@@ -90,18 +92,7 @@ function withMachineOptions() {
     .optionsGroup("Network:")
     .option("--vip <address>", 'virtual IP that the control planes share, or "none"')
     .addOption(interfaceOption("the VIP"))
-    .option(
-      "--control-plane-endpoint <url>",
-      'VIP or DNS name at which nodes reach the Kubernetes API; "server" for its load balancer',
-    )
-    .addOption(cniOption())
-    .optionsGroup("Upgrades:")
-    .option("--channel <name>", '"patch" follows the newest patch releases; "none" stops')
-    .option("--channel-delay <duration>", "wait this long after a release (default: 7d)")
-    .option("--contract <version>", "Talos version whose defaults the cluster has, such as v1.13")
-    .option("--update-images", "use the server's image factory, registry and discovery service")
-    .optionsGroup("Safety:")
-    .option("--deletion-protection <switch>", '"on" refuses to delete the cluster; or "off"');
+    .addOption(cniOption());
 }
 
 /** The command `cluster show`. */
@@ -115,7 +106,10 @@ export function showCommand(): CommandUnknownOpts {
 
 /** The command `cluster set`. */
 export function setCommand(): CommandUnknownOpts {
-  return withMachineOptions()
+  return addSettingOptions(withMachineOptions(), SETTING_GROUPS)
+    .optionsGroup("Images:")
+    .option("--update-images", "use the server's image factory, registry and discovery service")
+    .optionsGroup("Safety:")
     .option(
       "--trial <duration>",
       "time after which Talos rolls back an unconfirmed network change; 0 disables try mode",
@@ -128,17 +122,6 @@ export function setCommand(): CommandUnknownOpts {
       "--skip-probes <kinds>",
       "do not run these probes around changes: network, dns, time, container, pull, connect; or none",
     )
-    .optionsGroup('Disruptions; "default" resets a setting:')
-    .option(
-      "--max-unavailable <number>",
-      'disruption budget: how many machines may be down at once, or "unlimited"',
-    )
-    .option("--failure-domain <label>", "node label that machines must share to be down at once")
-    .option("--health-checks <checks>", "rook-ceph, longhorn, cloudnative-pg, or a YAML list")
-    .option("--drain <mode>", "strict, basic or none")
-    .option("--drain-pod-selector <selector>", "evict only the pods that match this selector")
-    .option("--drain-timeout <duration>", "how long a drain may take")
-    .option("--reboot-mode <mode>", '"powercycle" reboots through the firmware instead of kexec')
     .optionsGroup("Auto-repair:")
     .option("--repair-after <duration>", 'reboot a machine that is not ready this long, or "off"')
     .option(

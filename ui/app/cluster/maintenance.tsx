@@ -22,6 +22,7 @@ import { useDisruptionBlock } from "./cluster_parts.tsx";
 import { caRotation } from "./cluster_proposals.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
 import { DisruptionBudgetCard } from "./disruption_budget.tsx";
+import { SettingsCard } from "./setting_forms.tsx";
 import { parseDurationField } from "./duration_field.ts";
 import {
   pausing,
@@ -158,6 +159,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
       </Card>
       <DisruptionBudgetCard id={id} />
       <RepairCard id={id} />
+      <SettingsCard id={id} />
       <Card
         title="Certificate authorities"
         actions={(["Talos", "Kubernetes"] as const).map((which) => ({

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads and shows the settings of a cluster in the same way in the CLI and the web interface. @module */
+
+import { type Setting, type SettingGroup, SETTINGS } from "./settings.ts";
+
+/** A setting whose option and form field store their value as it is. */
+export type PlainSetting = Setting & { readonly flag: string };
+
+/** The settings of some groups, in the order of their declaration. */
+export function settingsIn(...groups: readonly SettingGroup[]): Setting[] {
+  return Object.values<Setting>(SETTINGS).filter(({ group }) => groups.includes(group));
+}
+
+export function isPlainSetting(setting: Setting): setting is PlainSetting {
+  return setting.flag !== undefined && setting.flagHelp === undefined;
+}
+
+/** The annotation's value for a typed text; `undefined` removes the annotation. */
+export function readTypedValue({ syntax, resetWord }: Setting, typed: string): string | undefined {
+  const text = typed.trim();
+  const lower = text.toLowerCase();
+  if (lower === "default" || lower === resetWord) return undefined;
+  // Letter case is kept wherever it can have a meaning.
+  return syntax !== undefined && !syntax[1](text) && syntax[1](lower) ? lower : text;
+}
+
+/** The description without Markdown. */
+export function helpOf({ description }: Setting): string {
+  return description.replaceAll("`", '"');
+}
+
+/** The value of each setting by its label; empty if it has none. */
+export function valuesByLabel(
+  settings: readonly Setting[],
+  annotations: Readonly<Record<string, string>>,
+): Record<string, string> {
+  return Object.fromEntries(
+    settings.map(({ label, key, fallback }) => [label, annotations[key] ?? fallback ?? ""]),
+  );
+}
