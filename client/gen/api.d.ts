@@ -20,6 +20,7 @@ export interface Resources {
   "authconfigs": Schemas["AuthConfigs.omni.sidero.dev"];
   "autorevertstatuses": Schemas["AutoRevertStatuses.batuta.altlinux.org"];
   "backendstatuses": Schemas["BackendStatuses.batuta.altlinux.org"];
+  "blockdevices.block.talos.dev": Schemas["BlockDevices.block.talos.dev"];
   "bmcconfigs": Schemas["BMCConfigs.omni.sidero.dev"];
   "bootids.runtime.talos.dev": Schemas["BootIDs.runtime.talos.dev"];
   "certrefreshticks": Schemas["CertRefreshTicks.system.sidero.dev"];
@@ -73,6 +74,7 @@ export interface Resources {
   "deletedclusters": Schemas["DeletedClusters.batuta.altlinux.org"];
   "detachedmachines": Schemas["DetachedMachines.batuta.altlinux.org"];
   "diagnostics.runtime.talos.dev": Schemas["Diagnostics.runtime.talos.dev"];
+  "discoveredvolumes.block.talos.dev": Schemas["DiscoveredVolumes.block.talos.dev"];
   "discoveryaffiliatedeletetasks": Schemas["DiscoveryAffiliateDeleteTasks.omni.sidero.dev"];
   "disks.block.talos.dev": Schemas["Disks.block.talos.dev"];
   "disruptionrequests": Schemas["DisruptionRequests.batuta.altlinux.org"];
@@ -390,6 +392,7 @@ export interface Schemas {
   "AutoRevertStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.AutoRevertStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "BMCConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.BMCConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "BackendStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.BackendStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "BlockDevices.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DeviceSpec"]; protoSpec?: string; yamlSpec?: string };
   "BootIDs.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.BootIDSpec"]; protoSpec?: string; yamlSpec?: string };
   "CertRefreshTicks.system.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.CertRefreshTickSpec"]; protoSpec?: string; yamlSpec?: string };
   "CloudPlatformConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PlatformConfigSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -442,6 +445,7 @@ export interface Schemas {
   "DeletedClusters.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DeletedClusterSpec"]; protoSpec?: string; yamlSpec?: string };
   "DetachedMachines.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DetachedMachineSpec"]; protoSpec?: string; yamlSpec?: string };
   "Diagnostics.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.DiagnosticSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DiscoveredVolumes.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DiscoveredVolumeSpec"]; protoSpec?: string; yamlSpec?: string };
   "DiscoveryAffiliateDeleteTasks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DiscoveryAffiliateDeleteTaskSpec"]; protoSpec?: string; yamlSpec?: string };
   "Disks.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DiskSpec"]; protoSpec?: string; yamlSpec?: string };
   "DisruptionRequests.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DisruptionRequestSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -696,6 +700,7 @@ export interface Schemas {
   "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
+  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string };
   "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN"; since?: string; wasBroken: boolean };
   "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean };
   "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
@@ -728,6 +733,8 @@ export interface Schemas {
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][] };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
+  "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
+  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean };
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
   "batuta.JoinRefusalSpec": { reason: string; remoteAddress: string; lastSeen?: string; code: string; severity: string };
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
@@ -789,7 +796,7 @@ export interface Schemas {
   "batuta.MachineVolume": { id: string; isEncrypted: boolean; filesystem: string; storedKeys: Schemas["batuta.VolumeKeySlot"][]; configuredKeys: Schemas["batuta.VolumeKeySlot"][]; bootKeys: Schemas["batuta.VolumeKeySlot"][]; failedSlots: number[]; openedInBoot: string; isAssumed: boolean };
   "batuta.MachineVolumeStatusSpec": { volumes: Schemas["batuta.MachineVolume"][]; boot: string; configSha256: string; isComplete: boolean };
   "batuta.MaintenancePause": { reason: string; until?: string; except: string[]; isAutomatic: boolean };
-  "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string };
+  "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string; installDisk?: Schemas["batuta.InstallDisk"] };
   "batuta.MaintenanceTaskStatusSpec": { request: string; step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED"; image: string; schematic: string; error: string; failures: number; retryAt?: string; installedInBoot: string };
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
   "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string };
@@ -853,7 +860,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; defaults: string; missingSettings: string[] };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
@@ -923,7 +930,7 @@ export interface Schemas {
   "batuta.view.v1.MachineConfigReply": { text: string; patches: string[]; origins: number[]; error: string };
   "batuta.view.v1.MachineConfigRequest": { machine: string; changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"]; clusters: string[]; isOutage: boolean };
-  "batuta.view.v1.PreviewReply": { problems: Schemas["batuta.view.v1.Problem"][]; effects: Schemas["batuta.view.v1.Effect"][]; actions: Schemas["batuta.view.v1.Action"][]; complete: boolean; versions: Schemas["batuta.view.v1.Version"][]; outcomes: string[]; risks: Schemas["batuta.Risk"][] };
+  "batuta.view.v1.PreviewReply": { problems: Schemas["batuta.view.v1.Problem"][]; effects: Schemas["batuta.view.v1.Effect"][]; actions: Schemas["batuta.view.v1.Action"][]; complete: boolean; versions: Schemas["batuta.view.v1.Version"][]; outcomes: string[]; risks: Schemas["batuta.Risk"][]; installDisks: Record<string, Schemas["batuta.InstallDisk"]> };
   "batuta.view.v1.PreviewRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.view.v1.Problem": { change: number; code: number; text: string };
   "batuta.view.v1.Ref": { namespace: string; type: string; id: string };
@@ -1164,7 +1171,7 @@ export interface Schemas {
   "specs.MachineExtensionsStatusSpec": { extensions: Schemas["specs.MachineExtensionsStatusSpec.Item"][]; talosVersion: string };
   "specs.MachineExtensionsStatusSpec.Item": { name: string; immutable: boolean; phase: "Installed" | "Installing" | "Removing" };
   "specs.MachineInstallDiskConfigSpec": { diskSelector: string; disk: string };
-  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string };
+  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string; choice?: Schemas["batuta.InstallDiskChoice"]; disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][] };
   "specs.MachineInstallDiskStatusSpec.Disk": { devPath: string; selectable: boolean; skipReason: string; members: string[] };
   "specs.MachineLabelsSpec": Record<string, never>;
   "specs.MachinePendingUpdatesSpec": { upgrade?: Schemas["specs.MachinePendingUpdatesSpec.Upgrade"]; configDiff: string; compressedConfigDiff?: string };
@@ -1189,7 +1196,7 @@ export interface Schemas {
   "specs.MachineStatusSpec": { talosVersion: string; hardware?: Schemas["specs.MachineStatusSpec.HardwareStatus"]; network?: Schemas["specs.MachineStatusSpec.NetworkStatus"]; lastError: string; managementAddress: string; connected: boolean; maintenance: boolean; cluster: string; role: "NONE" | "CONTROL_PLANE" | "WORKER"; platformMetadata?: Schemas["specs.MachineStatusSpec.PlatformMetadata"]; imageLabels: Record<string, string>; schematic?: Schemas["specs.MachineStatusSpec.Schematic"]; initialTalosVersion: string; diagnostics: Schemas["specs.MachineStatusSpec.Diagnostic"][]; powerState: "POWER_STATE_UNKNOWN" | "POWER_STATE_UNSUPPORTED" | "POWER_STATE_ON" | "POWER_STATE_OFF"; securityState?: Schemas["specs.SecurityState"]; kernelCmdline: string; talosVersionName: string; platformLabels?: Schemas["batuta.PlatformLabels"] };
   "specs.MachineStatusSpec.Diagnostic": { id: string; message: string; details: string[] };
   "specs.MachineStatusSpec.HardwareStatus": { processors: Schemas["specs.MachineStatusSpec.HardwareStatus.Processor"][]; memoryModules: Schemas["specs.MachineStatusSpec.HardwareStatus.MemoryModule"][]; blockdevices: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][]; arch: string };
-  "specs.MachineStatusSpec.HardwareStatus.BlockDevice": { size: string; model: string; linuxName: string; name: string; serial: string; uuid: string; wwid: string; type: string; busPath: string; systemDisk: boolean; readonly: boolean; transport: string; devPath: string; ioSize: string; sectorSize: string; modalias: string; subSystem: string; rotational: boolean; cdrom: boolean; prettySize: string; secondaryDisks: string[]; symlinks: string[]; firmwareVersion: string };
+  "specs.MachineStatusSpec.HardwareStatus.BlockDevice": { size: string; model: string; linuxName: string; name: string; serial: string; uuid: string; wwid: string; type: string; busPath: string; systemDisk: boolean; readonly: boolean; transport: string; devPath: string; ioSize: string; sectorSize: string; modalias: string; subSystem: string; rotational: boolean; cdrom: boolean; prettySize: string; secondaryDisks: string[]; symlinks: string[]; firmwareVersion: string; content?: Schemas["batuta.DiskContent"] };
   "specs.MachineStatusSpec.HardwareStatus.MemoryModule": { sizeMb: number; description: string };
   "specs.MachineStatusSpec.HardwareStatus.Processor": { coreCount: number; threadCount: number; frequency: number; description: string; manufacturer: string };
   "specs.MachineStatusSpec.NetworkStatus": { hostname: string; domainname: string; addresses: string[]; defaultGateways: string[]; networkLinks: Schemas["specs.MachineStatusSpec.NetworkStatus.NetworkLinkStatus"][] };
@@ -1238,6 +1245,8 @@ export interface Schemas {
   "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string; upNext: string[] };
   "specs.UserPilotSettings": { appToken: string };
   "specs.UserSpec": { scopes: string[]; role: string };
+  "talos.resource.definitions.block.DeviceSpec": { type: string; major: string; minor: string; partitionName: string; partitionNumber: string; generation: string; devicePath: string; parent: string; secondaries: string[] };
+  "talos.resource.definitions.block.DiscoveredVolumeSpec": { size: string; sectorSize: string; ioSize: string; name: string; uuid: string; label: string; blockSize: number; filesystemBlockSize: number; probedSize: string; partitionUuid: string; partitionType: string; partitionLabel: string; partitionIndex: string; type: string; devicePath: string; parent: string; devPath: string; parentDevPath: string; prettySize: string; offset: string };
   "talos.resource.definitions.block.DiskSpec": { size: string; ioSize: string; sectorSize: string; readonly: boolean; model: string; serial: string; modalias: string; wwid: string; busPath: string; subSystem: string; transport: string; rotational: boolean; cdrom: boolean; devPath: string; prettySize: string; secondaryDisks: string[]; uuid: string; symlinks: string[]; firmwareVersion: string };
   "talos.resource.definitions.block.SystemDiskSpec": { diskId: string; devPath: string };
   "talos.resource.definitions.cluster.ControlPlane": { apiServerPort: string };
