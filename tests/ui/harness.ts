@@ -53,7 +53,7 @@ export interface UiOptions {
   /** Enables authentication and TLS, and therefore HTTP/2. */
   readonly secured?: boolean;
   /** Configuration keys that override the lab's defaults. */
-  readonly config?: Readonly<Record<string, object>>;
+  readonly config?: Readonly<Record<string, object | string>>;
 }
 
 /** The user and the browser window for a page. */
@@ -171,7 +171,9 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
   Deno.env.set(env, Deno.readTextFileSync(`${home}/state.key`).trim());
   cleanup.defer(() => Deno.env.delete(env));
   for (const [key, more] of Object.entries(options.config ?? {})) {
-    document[key] = Array.isArray(more) ? more : { ...document[key], ...more };
+    document[key] = typeof more === "string" || Array.isArray(more)
+      ? more
+      : { ...document[key], ...more };
   }
   const log = createLogger({ level: "error" });
   const start = () =>

@@ -7,6 +7,7 @@ import { useFleet } from "../../core/hooks/fleet.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { FleetPage } from "../../core/machines/fleet_page.tsx";
 import { onDemand } from "../../core/parts/load.tsx";
+import { DefaultsNotice } from "../dashboard/defaults_notice.tsx";
 import { isFirstRun, readRecord, saveRecord } from "./visibility.ts";
 
 const FirstRun = onDemand(async () => (await import("./first_run.tsx")).FirstRun);
@@ -28,6 +29,7 @@ export function StartPage() {
   }, [isShown]);
   return (
     <FleetPage
+      notice={<DefaultsNotice />}
       aside={<FleetAside />}
       lead={isShown && (
         <FirstRun

@@ -85,6 +85,7 @@ interface BrowsingPageProps {
   actions: readonly Action[];
   help: string;
   fill?: boolean;
+  notice?: ReactNode;
   lead?: ReactNode;
   above?: ReactNode;
   tools?: ReactNode;
@@ -95,7 +96,7 @@ interface BrowsingPageProps {
  * A page that lists machines. Shortcuts act on the selection, or on the machine under the cursor.
  */
 export function BrowsingPage(
-  { browsing, lead, above, tools, children, ...page }: BrowsingPageProps,
+  { browsing, notice, lead, above, tools, children, ...page }: BrowsingPageProps,
 ) {
   const { fleet, all, query, setQuery, matches, open, setOpen, pointed } = browsing;
   const { rows, selected, onSelect } = browsing.choosing;
@@ -149,6 +150,7 @@ export function BrowsingPage(
         />
       )}
     >
+      {notice}
       {lead}
       <Load of={fleet} what="machines" needs="Reader" empty={!lead && <NoMachines />}>
         {() => (

@@ -43,10 +43,12 @@ function groupingOf(by: string): Grouping & { termOf(name: string): string } {
 }
 
 /**
- * Renders the Fleet page. `lead` comes first, and replaces the empty state; `aside` is shown
+ * Renders the Fleet page. `lead` follows `notice`, and replaces the empty state; `aside` is shown
  * beside the machines of a small fleet.
  */
-export function FleetPage({ lead, aside }: { lead?: ReactNode; aside?: ReactNode }) {
+export function FleetPage(
+  { notice, lead, aside }: { notice?: ReactNode; lead?: ReactNode; aside?: ReactNode },
+) {
   const { navigate, address } = useHost();
   const browsing = useBrowsing();
   const { all, fleet, query, setQuery, choosing } = browsing;
@@ -84,6 +86,7 @@ export function FleetPage({ lead, aside }: { lead?: ReactNode; aside?: ReactNode
   return (
     <BrowsingPage
       title="Fleet"
+      notice={notice}
       lead={lead}
       browsing={browsing}
       help="operate/web-interface"
