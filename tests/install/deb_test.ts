@@ -44,6 +44,7 @@ async function quietConfig(folder: string): Promise<string> {
 api: {bindAddress: "127.0.0.1:0"}
 siderolink: {bindAddress: "127.0.0.1:0", allowLocalAdvertised: true}
 compression: {download: false}
+kubernetesReleases: {discover: false}
 `,
   );
   return file;

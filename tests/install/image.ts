@@ -45,10 +45,11 @@ function isolate(root: string, { user: { uid, gid }, args, env, cwd }: Process):
 }
 
 /** Renders the chart, and returns the server's configuration and the path of its readiness probe. */
-async function renderChart(): Promise<{ readonly config: string; readonly probe: string }> {
+export async function renderChart(): Promise<{ readonly config: string; readonly probe: string }> {
   const values = [
     "image.repository=batuta,domain=batuta.example.org,stateKey.existingSecret=key",
     "config.compression.download=false,config.imageFactory.baseUrl=http://localhost:1",
+    "config.kubernetesReleases.registryUrl=http://localhost:1",
   ].join();
   const text = await runProgram("helm", [
     "template",
