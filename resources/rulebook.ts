@@ -11,6 +11,7 @@ import type { Change, ResourceType } from "../lib/cosi/resource.ts";
 import { accessPolicyRules } from "./auth/access_policy_rules.ts";
 import { samlLabelRuleRules } from "./auth/saml_label_rule_rules.ts";
 import { tokenExchangeRuleRules } from "./auth/token_exchange_rule_rules.ts";
+import { checkKeys } from "./ignored_keys.ts";
 import { backupRules } from "./backup/backup_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
@@ -110,6 +111,6 @@ export function checkChange(
   const { form = [], meaning = [] } = RULEBOOK.get(type) ?? {};
   const fieldPolicies = typeof access === "object" ? [access.validate] : [];
   applyRules(change, [checkNotMoving], context);
-  applyRules(change, [...fieldPolicies, checkNames, ...form], context);
+  applyRules(change, [...fieldPolicies, checkNames, checkKeys, ...form], context);
   applyRules(change, meaning, context);
 }

@@ -4,6 +4,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { CATALOGUE } from "../resources/catalogue.ts";
+import { listIgnoredKeys } from "../resources/ignored_keys.ts";
 import { isAddedField } from "../resources/yaml_spec.ts";
 import { declaredKeys } from "./docs/annotations.ts";
 import { listFiles, readFiles } from "./tree.ts";
@@ -46,4 +47,17 @@ Deno.test("no type that clients write has a field that omnictl would drop", () =
     typeof access === "object" && schema.fields.some(isAddedField)
   );
   deepStrictEqual(unsafe.map(({ type }) => type), []);
+});
+
+Deno.test("a user's annotation is accepted on exactly the resources that the reference names", () => {
+  for (const { key, audience, description } of declaredKeys()) {
+    if (audience !== "setting" || !key.startsWith("batuta.altlinux.org/")) continue;
+    const accepted = CATALOGUE
+      .filter(({ type }) =>
+        listIgnoredKeys({ type, labels: {}, annotations: { [key]: "" } }).length === 0
+      )
+      .map(({ type }) => type.replace(/(?:(?<=ch)e)?s\..*/, ""));
+    const named = description.replace(/^On |:.*/gs, "").match(/[A-Z]\w+/g);
+    deepStrictEqual(accepted.toSorted(), named?.toSorted(), `${key} in resources/ignored_keys.ts`);
+  }
 });

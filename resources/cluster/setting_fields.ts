@@ -17,12 +17,16 @@ export function isPlainSetting(setting: Setting): setting is PlainSetting {
 }
 
 /** The annotation's value for a typed text; `undefined` removes the annotation. */
-export function readTypedValue({ syntax, resetWord }: Setting, typed: string): string | undefined {
+export function readTypedValue(
+  { syntax, resetWord, read }: Setting,
+  typed: string,
+): string | undefined {
   const text = typed.trim();
   const lower = text.toLowerCase();
   if (lower === "default" || lower === resetWord) return undefined;
   // Letter case is kept wherever it can have a meaning.
-  return syntax !== undefined && !syntax[1](text) && syntax[1](lower) ? lower : text;
+  if (!syntax?.[1](lower)) return text;
+  return !syntax[1](text) || read !== undefined && read(lower) === read(text) ? lower : text;
 }
 
 /** The description without Markdown. */

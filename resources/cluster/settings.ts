@@ -440,11 +440,3 @@ export function checkSettings(scope: "cluster" | "machine") {
     }
   };
 }
-
-/** The settings that a resource loses if it gets other annotations. */
-export function listDroppedSettings(before: Annotated, after: Annotated): Setting[] {
-  return Object.values<Setting>(SETTINGS).filter(({ key, mayBeOmitted }) => {
-    const text = before?.annotations[key];
-    return text !== undefined && after?.annotations[key] === undefined && !mayBeOmitted?.(text);
-  });
-}

@@ -17,6 +17,9 @@ import { MAX_REQUESTS } from "./machine_request.ts";
 /** The prefix of the annotations `min`, `max`, `capacity` and `labels`. */
 export const AUTOSCALER_PREFIX = "batuta.altlinux.org/autoscaler-";
 
+/** The names that follow the prefix. */
+export const AUTOSCALER_KEYS: readonly string[] = ["min", "max", "capacity", "labels"];
+
 /** The autoscaling settings of a machine set. */
 export interface Autoscaling {
   readonly minSize: number;
@@ -65,7 +68,7 @@ export function readAutoscaling(
   const capacity = pairs("capacity", QUANTITY, "cpu=4,memory=8Gi");
   const labels = pairs("labels", /^[\w.-]*$/, "zone=a,disk=ssd");
   for (const name of given.keys()) {
-    if (!["min", "max", "capacity", "labels"].includes(name)) {
+    if (!AUTOSCALER_KEYS.includes(name)) {
       fault(name, "must end in min, max, capacity or labels");
     }
   }

@@ -88,6 +88,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
+    SettingIgnored SettingRemoved
     WorkersDependOnServer`,
 };
 

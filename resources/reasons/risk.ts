@@ -69,6 +69,14 @@ export const RiskReason = defineReasons({
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
     "Correct the URL. If only the nodes can reach it, acknowledge the risk.",
   ),
+  SettingRemoved: risk(
+    "A file lacks a setting that the cluster has, such as a storage health check, so writing it removes the setting.",
+    "Add the annotation to the file. To remove the setting, acknowledge the risk.",
+  ),
+  SettingIgnored: risk(
+    "A label or annotation under batuta.altlinux.org/ is misspelled, or on a resource where it has no effect.",
+    "Correct, move or remove the key.",
+  ),
   VirtualIpWithoutLink: risk(
     "A VIP is configured on a network link that the machine does not have.",
     "Correct the link's name in the config patch.",
@@ -130,3 +138,9 @@ export const RiskReason = defineReasons({
     "Correct the value in the config patch.",
   ),
 });
+
+/** Whether a risk takes effect with the write itself, so that no controller can hold it back later. */
+export function isWriteRisk({ code }: { readonly code: string }): boolean {
+  const { EndpointUnreachable, SettingIgnored, SettingRemoved } = RiskReason;
+  return [EndpointUnreachable, SettingIgnored, SettingRemoved].some((each) => each.code === code);
+}

@@ -63,6 +63,12 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "An installation over an old operating system waits for an acknowledgement.",
 }, {
+  key: "risks.strictSettings",
+  value: true,
+  since: "0.5",
+  effect:
+    "A misspelled cluster setting is refused, and a file that drops one needs an acknowledgement.",
+}, {
   key: "risks.rolloutWaves",
   value: true,
   since: "0.5",

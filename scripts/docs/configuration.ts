@@ -25,6 +25,8 @@ wireguard:
 state:
   key:
     env: BATUTA_STATE_KEY
+etcdBackup:
+  folder: /var/lib/batuta/backups
 talosVersions:
   - version: "1.13.9"
     kubernetes: ["1.34.3"]

@@ -40,6 +40,7 @@ import { checkJoiningMachines } from "./joining_machines.ts";
 import { planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
 import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
+import { forecastForced } from "./write_risks.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
@@ -145,7 +146,9 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
           withResizes,
         );
-        const predicted = force && fingerprint === "" ? undefined : await predict(trial);
+        const predicted = force && fingerprint === ""
+          ? await forecastForced(trial, predict)
+          : await predict(trial);
         const { steps, deletions } = trial;
         return { plan: planOf(trial, replyOf(trial, predicted)), steps, deletions };
       });

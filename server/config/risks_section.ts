@@ -29,6 +29,12 @@ export const RISKS = section({
       "strict drains. This is the default for clusters without the annotations " +
       "`batuta.altlinux.org/max-unavailable` and `batuta.altlinux.org/drain`.",
   ),
+  strictSettings: flag(
+    false,
+    "Refuses a new unknown or misplaced key under `batuta.altlinux.org/`. A file that drops a " +
+      "cluster setting, and an unreachable endpoint, need an acknowledgement also with `omnictl`. " +
+      "Otherwise only plans report these.",
+  ),
   canaryReboots: flag(
     false,
     "Reboots the first machine that gets a configuration change whose effect shows only at the " +

@@ -18,6 +18,7 @@ import { createYamlSpecOf } from "../api/yaml.ts";
 import { createChangePort } from "../changes/port.ts";
 import { withBackupChecks } from "../services/backups/write_checks.ts";
 import { createChangeSets } from "../changes/change_sets.ts";
+import { withWriteRisks } from "../changes/write_risks.ts";
 import type { ConfigSources } from "../view/preview/configs.ts";
 import { archivesOf } from "./backups.ts";
 import type { Context } from "./context.ts";
@@ -51,7 +52,11 @@ export function openWritePath(
   const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
-    policy,
+    policy: withWriteRisks(
+      policy,
+      state,
+      (change, caller) => changeSets.preview([change], { caller, signal: context.signal }),
+    ),
     yamlSpecOf,
     isDeclared: (type) => declared.has(type),
     removalOf: createRemovals(state),

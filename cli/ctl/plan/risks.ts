@@ -6,6 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { isWriteRisk } from "../../../resources/reasons/risk.ts";
 import { clusterOfRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
@@ -49,9 +50,15 @@ export function confirmRisks(risks: readonly Risk[], options: RiskOptions): void
  *
  * @throws CodedError if the plan has a risk that `--accept-risk` does not name.
  */
-export function checkDryRun({ preview }: ChangePlan, { acceptRisk = [] }: RiskOptions): void {
+export function checkDryRun(
+  { preview }: ChangePlan,
+  { acceptRisk = [], force }: RiskOptions & { readonly force?: boolean | undefined },
+): void {
   const accepted = parseRiskIds(acceptRisk);
-  const risks = unacknowledgedOf(preview).filter(({ id }) => !accepted.includes(id));
+  // With --force, the server stores a change whose machines can wait for the acknowledgement.
+  const risks = unacknowledgedOf(preview).filter((risk) =>
+    !accepted.includes(risk.id) && (!force || isWriteRisk(risk))
+  );
   if (risks.length === 0) return;
   throw refusalFor(risks, "Dry run: the changes would be refused without an acknowledgement");
 }

@@ -12,6 +12,7 @@ import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { hasSettings, listDroppedSettings } from "../../../resources/cluster/dropped_settings.ts";
 import { isTemplate } from "../../../resources/templates/parse.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { type DocumentDraft, readDocuments } from "../../../resources/text/document.ts";
@@ -98,10 +99,15 @@ export async function findStored(
   }
 }
 
-async function withClusterLock(state: State, draft: DocumentDraft): Promise<ResourceDraft> {
-  if (draft.metadata.type !== Cluster.type) return draft;
-  const annotations = annotationsWithLock(draft, (await findStored(state, draft))?.metadata);
-  return { ...draft, metadata: { ...draft.metadata, annotations } };
+/** An export of the stored version is sent as an edit, which removes settings on purpose. */
+async function withStoredMetadata(state: State, draft: DocumentDraft): Promise<ResourceDraft> {
+  const { metadata, exportedVersion } = draft;
+  const isCluster = metadata.type === Cluster.type;
+  if (!isCluster && !(exportedVersion && hasSettings(metadata))) return draft;
+  const stored = (await findStored(state, draft))?.metadata;
+  const annotations = isCluster ? annotationsWithLock(draft, stored) : metadata.annotations;
+  const version = stored && exportedVersion === stored.version ? stored.version : metadata.version;
+  return { ...draft, metadata: { ...metadata, annotations, version } };
 }
 
 function samePairs(
@@ -135,6 +141,11 @@ export async function applyDraft(
   ) return "unchanged";
   const next = { ...draft, metadata: { ...metadata, labels, annotations } };
   await state.update(next, { owner: "", expectedPhase: "running" });
+  for (const key of expected ? [] : listDroppedSettings(metadata, next.metadata)) {
+    console.error(
+      `batuta: warning: the file lacks ${key}, so "${metadata.id}" has lost this setting`,
+    );
+  }
   return "updated";
 }
 
@@ -151,7 +162,7 @@ export async function withDrafts<T>(
     const drafts: ResourceDraft[] = [];
     for (const draft of await resolveDrafts(state, files)) {
       warnOfDisabledBackups(draft);
-      drafts.push(await withClusterLock(state, draft));
+      drafts.push(await withStoredMetadata(state, draft));
     }
     return await work({ drafts, templates, state, channel });
   });

@@ -26,6 +26,7 @@ import { checkDryRun, type RiskOptions, warnOfRisks } from "../plan/risks.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
 import { applyEach, dryRunEach, sortDrafts } from "./apply_each.ts";
 import type { Format } from "../output/formats.ts";
+import { isWriteRisk } from "../../../resources/reasons/risk.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 
 interface ApplyOptions extends FileOptions, RiskOptions {
@@ -111,14 +112,13 @@ async function planFiles(
   const plan = await planChanges(channel, [...changes, ...acknowledgementsOf({ acceptRisk })]);
   if (output === undefined) {
     // Scripts read one line per resource from standard output.
-    const isRefused = !force && unacknowledgedOf(plan.preview).length > 0;
+    const isRefused = unacknowledgedOf(plan.preview).some((risk) => !force || isWriteRisk(risk));
     printOutcomes(plan.resources, isRefused ? " (dry run; needs --accept-risk)" : " (dry run)");
     const effects = formatEffects(plan);
     if (effects !== "") console.error(`\n${effects}`);
   } else printPlan(plan, output);
   const refusal = refusalOf(plan);
-  // With --force, the server stores a risky change, and the machines wait.
-  if (refusal === undefined) return force ? undefined : checkDryRun(plan, { acceptRisk });
+  if (refusal === undefined) return checkDryRun(plan, { acceptRisk, force });
   if (!force || !canForce(plan)) throw withForceHint(refusal, plan);
   for (const { text } of plan.preview?.problems ?? []) console.error(`batuta: forced: ${text}`);
 }

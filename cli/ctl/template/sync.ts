@@ -173,7 +173,7 @@ export async function syncTemplates(
         "batuta: warning: without a terminal, the sync is refused without --allow-wipe",
       );
     }
-    return checkDryRun(plan, options);
+    return checkDryRun(plan, { acceptRisk: options.acceptRisk });
   }
   const untilMs = Date.now() + timeoutMs;
   const sets = await syncInRounds(request, options, timeoutMs);

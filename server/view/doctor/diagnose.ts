@@ -21,6 +21,7 @@ import {
 } from "./cluster_checks.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
+import { checkIgnoredKeys } from "./key_check.ts";
 import { checkServerOutage } from "./outage_check.ts";
 import { checkProblems } from "./problem_check.ts";
 import {
@@ -54,7 +55,11 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
   if (!readsAll(ClusterMachineConfigStatus)) {
     skipped.push("the next boot of machines whose configuration you may not read");
   }
-  findings.push(...checkExpiries(facts), ...checkTalosSupport(facts));
+  findings.push(
+    ...checkExpiries(facts),
+    ...checkTalosSupport(facts),
+    ...await checkIgnoredKeys(facts),
+  );
   const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));
   for (const cluster of listResources(state, Cluster)) {
     if (cluster.metadata.phase !== "running") continue;

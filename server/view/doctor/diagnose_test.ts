@@ -8,6 +8,7 @@ import { putResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { JoinToken } from "../../../resources/link/join_token.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -189,4 +190,20 @@ Deno.test("diagnose() counts an open problem as serious only where acknowledgeme
     const found = await find(reason.code, { problems: [problem] });
     deepStrictEqual(found.map(({ isSerious }) => isSerious), [requireAcknowledgement]);
   }
+});
+
+Deno.test("diagnose() reports stored keys that have no effect, and hides a join token", async () => {
+  const { state, find } = await setUp();
+  const annotations = { "batuta.altlinux.org/secret": "a" };
+  for (const id of ["a", "b"]) {
+    await putResource(state, ConfigPatch, { id, labels, annotations, spec: {} });
+  }
+  await putResource(state, JoinToken, { id: "hidden-token", annotations, spec: {} });
+  const found = await find("SettingIgnored");
+  strictEqual(found.length, 2);
+  match(
+    found.find(({ cluster }) => cluster === "prod")?.message ?? "",
+    /^ConfigPatches\/a and 1 more: .*\/secrets"/,
+  );
+  ok(!JSON.stringify(found).includes("hidden-token"));
 });

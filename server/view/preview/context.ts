@@ -44,6 +44,8 @@ export interface AcceptedChange {
   /** The index of the change in the request. */
   readonly index: number;
   readonly ref: Ref;
+  /** As the client sent it. An edit has the version that the client read, and a file has none. */
+  readonly draft?: { readonly metadata: Metadata } | undefined;
 }
 
 /** The inputs of a preview. */

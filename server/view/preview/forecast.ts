@@ -33,6 +33,7 @@ import { predictDurations } from "./duration.ts";
 import { waveChangeOf } from "../../../controllers/safety/rollout/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
+import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
 import { predictInstallDisks } from "./install_disks.ts";
@@ -43,6 +44,7 @@ type Answered = Difference & DryRunResult;
 const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [
   predictUpgradeRisks,
   predictEndpointRisks,
+  predictSettingRisks,
 ];
 
 const MAX_LISTED = 100;

@@ -21,10 +21,11 @@ import type { PreviewContext } from "./context.ts";
 import type { forecast } from "./forecast.ts";
 import { MAX_PROBLEMS, type Trial } from "./trial.ts";
 
-type Forecast = Awaited<ReturnType<typeof forecast>>;
+export type Forecast = Awaited<ReturnType<typeof forecast>>;
 
 const MAX_FURTHER_VERSIONS = 1_000;
-const NO_FORECAST: Forecast = {
+/** The forecast of changes whose effects were not predicted. */
+export const NO_FORECAST: Forecast = {
   complete: false,
   problems: [],
   effects: [],

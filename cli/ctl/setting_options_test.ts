@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { Command } from "@commander-js/extra-typings";
+import { SETTING_GROUPS } from "../../resources/cluster/settings.ts";
+import { addSettingOptions, withSettingOptions } from "./setting_options.ts";
+
+function set(before: Record<string, string>, ...words: string[]): Record<string, string> {
+  const command = addSettingOptions(new Command(), SETTING_GROUPS).exitOverride();
+  return withSettingOptions(before, command.parse(words, { from: "user" }).opts());
+}
+
+Deno.test('"none" removes the health checks but is a drain mode, and "default" removes any setting', () => {
+  const before = {
+    "batuta.altlinux.org/health-checks": "longhorn",
+    "batuta.altlinux.org/auto-revert": "1m",
+  };
+  deepStrictEqual(
+    set(before, "--health-checks", " None", "--drain", "none", "--auto-revert", "Default"),
+    {
+      "batuta.altlinux.org/drain": "none",
+    },
+  );
+});
+
+Deno.test("a value keeps its letter case only where that has a meaning", () => {
+  deepStrictEqual(
+    set({}, "--drain", " Strict ", "--kernel-args", "console=ttyS0", "--drain-timeout", "2M"),
+    {
+      "batuta.altlinux.org/drain": "strict",
+      "batuta.altlinux.org/drain-timeout": "2m",
+      "batuta.altlinux.org/kernel-args": "console=ttyS0",
+    },
+  );
+});

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the settings that an update takes from a cluster, a machine set or a machine. @module */
+
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { Cluster } from "./cluster.ts";
+import { MachineSet, MachineSetNode } from "./machine_set.ts";
+import { type Setting, SETTINGS } from "./settings.ts";
+
+/** Whether resources of this type can have settings. */
+export function hasSettings({ type }: Pick<Metadata, "type">): boolean {
+  return type === Cluster.type || type === MachineSet.type || type === MachineSetNode.type;
+}
+
+/** The keys of the settings that are in effect on `before`, and absent from `after`. */
+export function listDroppedSettings(before: Metadata | undefined, after: Metadata): string[] {
+  const isCluster = after.type === Cluster.type;
+  if (!hasSettings(after)) return [];
+  return Object.values<Setting>(SETTINGS).flatMap(({ key, isPerMachine, mayBeOmitted }) => {
+    const text = isCluster || isPerMachine ? before?.annotations[key] : undefined;
+    return text === undefined || key in after.annotations || mayBeOmitted?.(text) ? [] : key;
+  });
+}

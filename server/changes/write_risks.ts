@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Checks writes that have no plan: those of `omnictl` and Terraform, and forced change sets. The
+ * controllers hold back most risks later, but a lost setting or a new endpoint takes effect at once.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { CodedError } from "../../lib/base/errors.ts";
+import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
+import { type Change, ChangeSchema, type PreviewReply } from "../../proto/gen/batuta/preview_pb.ts";
+import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
+import { listDroppedSettings } from "../../resources/cluster/dropped_settings.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
+import { isWriteRisk } from "../../resources/reasons/risk.ts";
+import { describeRisk, unacknowledgedOf } from "../../resources/risk/risk.ts";
+import { headerOf } from "../api/browsers.ts";
+import { type Forecast, NO_FORECAST } from "../view/preview/reply.ts";
+import { hasStrictSettings } from "../view/preview/settings.ts";
+import type { Trial } from "../view/preview/trial.ts";
+
+/** Spares nearly all writes the cost of a forecast. */
+function mayHaveRisk(stored: Metadata | undefined, sent: Metadata): boolean {
+  const { key } = SETTINGS.endpoint;
+  return stored !== undefined &&
+    (sent.annotations[key] !== stored.annotations[key] ||
+      listDroppedSettings(stored, sent).length > 0);
+}
+
+/** The forecast of a forced change set: only the risks of its writes. */
+export async function forecastForced(
+  trial: Trial,
+  predict: (trial: Trial) => Promise<Forecast>,
+): Promise<Forecast> {
+  if (
+    !trial.steps.some(({ replaced, draft }) =>
+      draft && mayHaveRisk(replaced?.metadata, draft.metadata)
+    )
+  ) return NO_FORECAST;
+  const isStrict = hasStrictSettings(trial.context.before);
+  const risks = (await predict(trial)).risks.filter(isWriteRisk)
+    .map((risk) => isStrict ? risk : { ...risk, verdict: RiskVerdict.WARNING });
+  return { ...NO_FORECAST, risks };
+}
+
+/**
+ * Extends the policy of the state service to refuse an update with an unacknowledged risk.
+ *
+ * An update does not say whether it comes from a file, so the user agent decides. That grants
+ * nothing: a caller who may write may also acknowledge.
+ */
+export function withWriteRisks(
+  policy: AccessPolicy,
+  state: StateView,
+  preview: (change: Change, caller: Caller) => Promise<PreviewReply>,
+): AccessPolicy {
+  const check = async ({ metadata, protoSpec }: ResourceDraft, caller: Caller): Promise<void> => {
+    const agent = headerOf(caller, "user-agent") ?? "";
+    // The web interface has shown the plan, and stores its acknowledgements after the write.
+    if (agent.startsWith("Mozilla/")) return;
+    // `batuta ctl` sends files as change sets, so its updates are edits.
+    const version = agent === "batuta" ? metadata.version : 0;
+    const resource = new RawResource({ ...metadata, version }, protoSpec).wire;
+    // A change that the caller may not make has no risks, and is refused after this check.
+    const risks = unacknowledgedOf(await preview(create(ChangeSchema, { resource }), caller))
+      .filter(isWriteRisk);
+    if (risks.length === 0) return;
+    // Omni's client takes "failedPrecondition" for a conflict, and would retry.
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot update ${metadata.type} "${metadata.id}" without an acknowledgement: ${
+        risks.map(describeRisk).join("\n")
+      }`,
+    );
+  };
+  return {
+    ...policy,
+    prepare(verb, draft, caller) {
+      const pending = policy.prepare?.(verb, draft, caller);
+      const isChecked = verb === "update" &&
+        mayHaveRisk(state.peek(draft.metadata)?.metadata, draft.metadata) &&
+        hasStrictSettings(state);
+      return isChecked ? Promise.resolve(pending).then(() => check(draft, caller)) : pending;
+    },
+  };
+}
