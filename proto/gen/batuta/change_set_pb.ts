@@ -374,7 +374,8 @@ export type ApplyChangesRequest = Message<"batuta.ApplyChangesRequest"> & {
 
   /**
    * Skips the prediction of effects, and so writes even if a machine would get an invalid
-   * configuration. Permissions and validation rules still apply. Ignored with a fingerprint.
+   * configuration. Permissions and validation rules still apply. With a fingerprint, it applies
+   * only if the reviewed plan had problems.
    *
    * @generated from field: bool force = 2;
    */
