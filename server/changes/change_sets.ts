@@ -150,7 +150,10 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
           ? await forecastForced(trial, predict)
           : await predict(trial);
         const { steps, deletions } = trial;
-        return { plan: planOf(trial, replyOf(trial, predicted)), steps, deletions };
+        const waived = force && predicted?.problems.length &&
+          planOf(trial, replyOf(trial, predicted)).fingerprint === fingerprint;
+        const plan = planOf(trial, replyOf(trial, waived ? undefined : predicted));
+        return { plan: waived ? { ...plan, fingerprint } : plan, steps, deletions };
       });
       if (plan.preview?.problems.length !== 0) return create(ApplyChangesReplySchema, { plan });
       const risks = unacknowledgedOf(plan.preview).map(describeRisk);

@@ -54,7 +54,10 @@ function hostnamesOf(
 }
 
 /** Leaves out warnings and reboots, which depend on the health of machines at the moment. */
-function fingerprintOf({ steps }: Trial, { actions, installDisks }: PreviewReply): string {
+function fingerprintOf(
+  { steps }: Trial,
+  { actions, problems, installDisks }: PreviewReply,
+): string {
   const hash = createHash("sha256");
   const contentOf = (draft: ResourceDraft | undefined): unknown =>
     draft && [
@@ -82,5 +85,7 @@ function fingerprintOf({ steps }: Trial, { actions, installDisks }: PreviewReply
     if (!named.has(machine) && isEmptyDisk(disk)) continue;
     hash.update(JSON.stringify([machine, disk.id, describeContent(disk.content)]));
   }
+  // Only a plan that was reviewed with problems can be forced.
+  if (problems.length > 0) hash.update("problems");
   return hash.digest("hex");
 }

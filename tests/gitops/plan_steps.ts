@@ -2,8 +2,8 @@
 
 /** Tests `batuta ctl diff` and `batuta ctl apply`, and the plans behind them. @module */
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { planChanges } from "../../cli/ctl/plan/change_set.ts";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { applyChanges, planChanges } from "../../cli/ctl/plan/change_set.ts";
 import type { PlanSummary } from "../../cli/ctl/plan/summary.ts";
 import {
   peekResource,
@@ -97,6 +97,18 @@ export async function refuseBadPatch(site: Site): Promise<void> {
   await site.until("the patch is reported", errorOf);
   for (const id of ["typo", "cni"]) await removeResource(state, ConfigPatch, id);
   await site.until("the error is gone", () => !errorOf());
+
+  // A forced plan is also written only as it was reviewed.
+  const spec = { data: "cluster: {network: {cni: {name: cilium}}}" };
+  const changes = [put(ConfigPatch, "cni", { spec, labels: { [LABEL_CLUSTER]: CLUSTER } })];
+  const { fingerprint } = await planChanges(site.admin.channel, changes);
+  for (const options of [{ fingerprint }, { force: true, fingerprint: "other" }]) {
+    await rejects(applyChanges(site.admin.channel, changes, options), /nothing was changed/);
+  }
+  await applyChanges(site.admin.channel, changes, { force: true, fingerprint });
+  await site.until("the patch is reported again", errorOf);
+  await removeResource(state, ConfigPatch, "cni");
+  await site.until("the error is gone again", () => !errorOf());
 }
 
 /** `cluster upgrade` leaves a cluster to its git source, unless that is suspended. */

@@ -87,7 +87,7 @@ export async function confirmChanges(
   if (refusal !== undefined && options.force === false) return undefined;
   showBeforeQuestion(formatEffects(plan), options);
   confirm({ question }, options);
-  return refusal === undefined ? plan.fingerprint : undefined;
+  return refusal === undefined || options.force ? plan.fingerprint : undefined;
 }
 
 /** {@linkcode confirmChanges} for the whole content of one resource. */

@@ -101,7 +101,7 @@ async function write(
   { acceptRisk, yes }: RiskOptions,
 ): Promise<void> {
   // Only a forced plan still has problems here.
-  const options = refusalOf(plan) ? { force: true } : { fingerprint: plan.fingerprint };
+  const options = { force: refusalOf(plan) !== undefined, fingerprint: plan.fingerprint };
   try {
     printWritten(
       (await applyChanges(request.channel, changes, { ...options, acceptRisk, yes })).resources,
