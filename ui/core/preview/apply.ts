@@ -7,8 +7,11 @@ import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
 import { contentOf, toWire } from "./documents.ts";
-import type { PreviewResult } from "./preview_result.ts";
+import { changesOf, type PreviewResult, wipedBy } from "./preview_result.ts";
 import { isWrite, type Step, update, type Write } from "./steps.ts";
+import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 
 /**
  * The outcome of a step. `unknown` means that the response was lost and the step may have been
@@ -68,21 +71,38 @@ export async function write(api: Api, step: Write, attempt = 1): Promise<void> {
   }
 }
 
+/** After a plain write of a size, the server would choose the leaving machines again. */
+async function shrink(api: Api, step: Write, shown: ReadonlySet<string>): Promise<void> {
+  const [client, changes] = [api.client(ChangeSetService), changesOf([step])];
+  const { preview, fingerprint } = await client.plan({ changes });
+  if (!wipedBy(preview?.actions ?? []).isSubsetOf(shown)) {
+    throw new CodedError("conflict", "The change would wipe other machines than its preview named");
+  }
+  const { plan, failure } = await client.apply({ changes, fingerprint });
+  const problem = plan?.preview?.problems[0] ?? failure;
+  if (problem !== undefined) throw new CodedError(errorCodeOfStatus(problem.code), problem.text);
+}
+
 /** Applies a previewed plan. Stops on abort, and on a failure unless the steps are independent. */
 export async function applyPreviewedPlan(
   api: Api,
-  { plan, clashes }: Pick<PreviewResult, "plan" | "clashes">,
+  { plan, clashes, actions }: Pick<PreviewResult, "plan" | "clashes" | "actions">,
   signal: AbortSignal,
   onProgress: (tried: number) => void,
 ): Promise<Outcome[]> {
   const outcomes = plan.steps.map((step): Outcome => ({ step, status: "untried" }));
+  const wiped = wipedBy(actions);
+  const send = (step: Write): Promise<void> =>
+    step.type.type === MachineSet.type && step.before && step.after && wiped.size > 0
+      ? shrink(api, step, wiped)
+      : write(api, step);
   let [tried, hasFailed] = [0, false];
   await forEachConcurrently(plan.steps, async (step, at) => {
     if (hasFailed || signal.aborted) return;
     try {
       const theirs = clashes.find(({ write }) => write === step)?.theirs;
       const result = await (isWrite(step)
-        ? write(api, theirs && step.after ? rebased(step, theirs) : step)
+        ? send(theirs && step.after ? rebased(step, theirs) : step)
         : step.run(api));
       outcomes[at] = { step, status: "made", result: result ?? undefined };
     } catch (error) {

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { createApi } from "../connection/api.ts";
+import { type Api, createApi } from "../connection/api.ts";
 import { applyPreviewedPlan } from "./apply.ts";
 import { computePreview, isSamePreview, wordsToType } from "./preview_result.ts";
 import type { Plan } from "./proposal.ts";
 import { call, creation } from "./steps.ts";
+import { create } from "@bufbuild/protobuf";
+import { ActionSchema, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 
 const api = createApi(() => {
   throw new Error("These steps need no server");
@@ -76,4 +79,24 @@ Deno.test("isSamePreview() detects effects that the confirmed preview did not sh
     cases.map(([shown, plan]) => isSamePreview({ ...blank, plan: shown }, { ...blank, plan })),
     cases.map(([, , isSame]) => isSame),
   );
+});
+
+Deno.test("an edited size is written only if it wipes the machines of its preview", async () => {
+  const wiping = (id: string) => ({
+    actions: [create(ActionSchema, { weight: Weight.DATA_LOSS, machines: [id] })],
+  });
+  const step = creation(MachineSet, "w", {});
+  ok(step.after);
+  const plan = { steps: [{ ...step, before: step.after }] };
+  const shown = { ...await computePreview(api, { steps: [] }), plan, ...wiping("a") };
+  deepStrictEqual(isSamePreview(shown, { ...shown, ...wiping("b") }), false);
+  const applied: string[] = [];
+  for (const id of ["a", "b"]) {
+    const client = () => ({
+      plan: () => ({ preview: wiping(id), fingerprint: id }),
+      apply: ({ fingerprint }: { fingerprint: string }) => applied.push(fingerprint),
+    });
+    await applyPreviewedPlan({ client } as unknown as Api, shown, AbortSignal.any([]), () => {});
+  }
+  deepStrictEqual(applied, ["a"]);
 });

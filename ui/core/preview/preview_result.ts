@@ -126,6 +126,13 @@ export function withAcknowledgements(forecast: PreviewResult): PreviewResult {
   return { ...forecast, plan: { ...plan, steps } };
 }
 
+/** The machines that lose data. */
+export function wipedBy(actions: readonly Action[]): Set<string> {
+  return new Set(
+    actions.flatMap(({ weight, machines }) => WEIGHTS[weight] === "dataLoss" ? machines : []),
+  );
+}
+
 /** Returns the most severe impact of the change. */
 export function weightOf({ plan, actions, effects }: PreviewResult): Plan["weight"] {
   const reboots = effects.some(({ reboot }) => reboot === Reboot.YES) ? "reboot" : undefined;
@@ -172,6 +179,7 @@ export function isSamePreview(shown: PreviewResult, fresh: PreviewResult): boole
         [machine, { id, content }],
       ) => [machine, id, content]),
       weightOf(one),
+      [...wipedBy(one.actions)].sort(),
       isComplete && one.effects.map(({ count, diff }) => [count, diff]),
       isComplete &&
       one.actions.map(({ ref, weight, count, isWarning }) => [ref?.id, weight, count, isWarning]),
