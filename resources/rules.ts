@@ -12,7 +12,6 @@ import { CodedError } from "../lib/base/errors.ts";
 import { parseMachineId } from "../lib/base/ids.ts";
 import type { Change, Metadata, Refuse, Resource, ResourceType } from "../lib/cosi/resource.ts";
 import type { AccessPolicySpec } from "../proto/gen/omni/specs_pb.ts";
-import { listResources, peekResource, type StateView } from "../lib/cosi/typed.ts";
 
 /** What rules can use: the current state, and parsers for patches, selectors and policies. */
 export interface RuleContext {
@@ -51,17 +50,6 @@ export interface RuleContext {
 
 /** The part of a {@linkcode RuleContext} that reads the state. */
 export type StateLookups = Pick<RuleContext, "find" | "list" | "isLeaving">;
-
-/** @param committed The stored state, if `state` is an overlay. */
-export function lookupsOf(state: StateView, committed: StateView = state): StateLookups {
-  return {
-    find: (type, id) => peekResource(state, type, id),
-    list: (type, labels) => listResources(state, type, labels),
-    isLeaving: ({ namespace, type }, id) =>
-      state.peek({ namespace, type, id })?.metadata.phase === "tearingDown" ||
-      committed.isRemovalPending?.({ namespace, type, id }) === true,
-  };
-}
 
 /** A validation rule. It reports each problem of a change through `refuse`. */
 export type Rule<S extends DescMessage> = (

@@ -24,7 +24,7 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { checkChange } from "../../resources/rulebook.ts";
-import { isWrite, lookupsOf, type RuleContext } from "../../resources/rules.ts";
+import { isWrite, type RuleContext } from "../../resources/rules.ts";
 import { isPublicCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
@@ -34,6 +34,7 @@ import { parseOverlay } from "../../talos/config/schematic_text.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
+import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
 
 const PROBLEM_OF: Omit<RuleContext["problemOf"], "account" | "patch"> = {
   labelSelector: (text) => refusalOf(() => parseSelector(text)),

@@ -28,9 +28,10 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { readAutoscaling } from "../../resources/provider/autoscaling.ts";
-import { hasChanged, lookupsOf } from "../../resources/rules.ts";
+import { hasChanged } from "../../resources/rules.ts";
 import { predictResize } from "../view/preview/resize.ts";
 import type { PlannedResize, Requester, Step, Trial } from "../view/preview/trial.ts";
+import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
 
 interface Client extends Pick<Requester, "caller"> {
   readonly state: StateCore;

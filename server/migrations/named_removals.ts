@@ -7,7 +7,6 @@
  * @module
  */
 
-import { sh } from "../../lib/base/shell.ts";
 import type { Metadata, Resource } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
@@ -16,6 +15,7 @@ import {
   peekResource,
   putResource,
   removeResource,
+  type StateView,
 } from "../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import {
@@ -42,13 +42,22 @@ import {
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { readAutoscaling } from "../../resources/provider/autoscaling.ts";
 import { type Migration, rewrite } from "./migration.ts";
+import { whyTooLate } from "../../resources/cluster/node_removal_rules.ts";
+import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
 
 type SetResource = Resource<typeof MachineSet>;
 
-function listNodes(state: StateCore, { metadata: { id } }: SetResource): Metadata[] {
+function listNodes(state: StateView, { metadata: { id } }: SetResource): Metadata[] {
   return listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: id }).map(({ metadata }) =>
     metadata
   );
+}
+
+function listOldSets(state: StateView): SetResource[] {
+  return listResources(state, MachineSetAllocation).flatMap(({ metadata: { id }, spec }) => {
+    const set = peekResource(state, MachineSet, id);
+    return spec.unnamedSurplus === undefined && set?.metadata.phase === "running" ? set : [];
+  });
 }
 
 /** More marks than the surplus include a stale one. A successor's removal would wipe two machines. */
@@ -68,10 +77,9 @@ async function pause(state: StateCore, { metadata }: SetResource): Promise<void>
   const stored = peekResource(state, ClusterMaintenance, id);
   const { pause, $typeName: _, ...others } = stored?.spec ?? {};
   if (pause !== undefined && pause.until === undefined) return;
-  const reason =
-    `machine set "${metadata.id}" was scaled down before the server's upgrade, without ` +
-    `naming its machines: run "${sh`batuta ctl cluster scale ${id} --remove MACHINE`}" or raise ` +
-    `its size, and resume the cluster${pause?.reason ? `; earlier pause: ${pause.reason}` : ""}`;
+  // A reason has at most 200 characters, so it has no names.
+  const reason = "a scale-down from before the server's upgrade names too few machines: run " +
+    '"batuta ctl cluster scale --remove" or raise the size, and then resume the cluster';
   const { labels = {}, annotations = {} } = stored?.metadata ?? {};
   await putResource(state, ClusterMaintenance, {
     id,
@@ -117,11 +125,7 @@ export const namedRemovals: Migration = {
   async run(state) {
     const dropped = await dropEarlyReleases(state);
     const surpluses = new Map<string, number>();
-    for (const { metadata: { id }, spec } of listResources(state, MachineSetAllocation)) {
-      const set = peekResource(state, MachineSet, id);
-      if (spec.unnamedSurplus !== undefined || set?.metadata.phase !== "running") continue;
-      surpluses.set(id, await convert(state, set));
-    }
+    for (const set of listOldSets(state)) surpluses.set(set.metadata.id, await convert(state, set));
     return dropped + await rewrite(
       state,
       MachineSetAllocation,
@@ -132,3 +136,21 @@ export const namedRemovals: Migration = {
     );
   },
 };
+
+/** The removals that the migration stores or asks for, and those that can no longer be canceled. */
+export function describeRemovals(state: StateView): string[] {
+  const scaleDowns = listOldSets(state).flatMap((set) => {
+    const nodes = listNodes(state, set);
+    const [named, name] = [listNamed(set, nodes), `Machine set "${set.metadata.id}"`];
+    const unnamed = surplusOf(set, nodes) - named.length;
+    return [
+      ...named.map(({ id }) => `${name} continues to remove machine ${id}.`),
+      ...unnamed > 0 ? [`${name} must lose ${unnamed} more, so its cluster is paused.`] : [],
+    ];
+  });
+  const final = state.snapshot(MachineSetNode).flatMap(({ metadata }) => {
+    const why = metadata.phase !== "running" && whyTooLate(metadata, lookupsOf(state));
+    return why ? `The removal of machine ${metadata.id} cannot be canceled, because ${why}.` : [];
+  });
+  return [...scaleDowns, ...final];
+}

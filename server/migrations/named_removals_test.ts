@@ -12,18 +12,22 @@ import { MachineSetAllocation } from "../../resources/cluster/machine_set_status
 import {
   ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_MAY_LEAVE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { namedRemovals } from "./named_removals.ts";
+import { describeRemovals, namedRemovals } from "./named_removals.ts";
 import { migrateWithKills } from "./testing.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 
 /** A set with the machines a, b and c, of which c is locked and a was released too early. */
-function migrate(machineCount: number, marks: string, role = {}, allocation = {}) {
+function storing(machineCount: number, marks: string, role = {}, allocation = {}) {
   const labels = { [LABEL_CLUSTER]: "prod", [LABEL_MACHINE_SET]: "w", ...role };
-  return migrateWithKills(namedRemovals, async (state) => {
+  return async (state: StateCore) => {
     await putResource(state, MachineSet, {
       id: "w",
       spec: { machineAllocation: { name: "any", machineCount } },
@@ -38,7 +42,7 @@ function migrate(machineCount: number, marks: string, role = {}, allocation = {}
       await putResource(state, ClusterMachine, { id, spec: {}, labels });
     }
     await putResource(state, NodeForceDestroyRequest, { id: "a", spec: {} });
-  });
+  };
 }
 
 Deno.test("a stored scale-down removes its marked machines, and asks for the others", async () => {
@@ -53,7 +57,7 @@ Deno.test("a stored scale-down removes its marked machines, and asks for the oth
     [0, "a,b,c", "", 3, { [LABEL_CONTROL_PLANE_ROLE]: "" }],
   ];
   for (const [size, marks, expected, unnamed, role] of cases) {
-    const state = await migrate(size, marks, role);
+    const state = await migrateWithKills(namedRemovals, storing(size, marks, role));
     const leaving = listResources(state, MachineSetNode).filter(({ metadata }) =>
       metadata.phase !== "running"
     );
@@ -61,7 +65,7 @@ Deno.test("a stored scale-down removes its marked machines, and asks for the oth
     strictEqual(peekResource(state, MachineSetAllocation, "w")?.spec.unnamedSurplus, unnamed);
     const { pause, controlPlaneWatch } = peekResource(state, ClusterMaintenance, "prod")?.spec ??
       {};
-    match(pause?.reason ?? "", unnamed > 0 ? /cluster scale prod --remove/ : /^$/);
+    match(pause?.reason ?? "", unnamed > 0 ? /^(?=.*cluster scale --remove).{1,200}$/ : /^$/);
     strictEqual(controlPlaneWatch, "1m");
     strictEqual(
       peekResource(state, MachineSet, "w")?.metadata.annotations[ANNOTATION_LEAVE_FIRST],
@@ -72,9 +76,24 @@ Deno.test("a stored scale-down removes its marked machines, and asks for the oth
 });
 
 Deno.test("a restart keeps the annotation leave-first that a user has set since", async () => {
-  const state = await migrate(3, "a", {}, { unnamedSurplus: 0 });
+  const state = await migrateWithKills(namedRemovals, storing(3, "a", {}, { unnamedSurplus: 0 }));
   strictEqual(
     peekResource(state, MachineSet, "w")?.metadata.annotations[ANNOTATION_LEAVE_FIRST],
     "a",
+  );
+});
+
+Deno.test("describeRemovals() lists the pending and the final removals of an old state", async () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  await storing(1, "b")(state);
+  await putResource(state, MachineSetNode, {
+    id: "d",
+    spec: {},
+    annotations: { [ANNOTATION_MAY_LEAVE]: "" },
+  });
+  await state.teardown(refOf(MachineSetNode, "d"));
+  match(
+    describeRemovals(state).join(),
+    /remove machine b.*lose 1 more.*machine d cannot be canceled.*before 0.4.0/,
   );
 });

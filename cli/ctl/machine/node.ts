@@ -28,6 +28,8 @@ import { withMachine } from "./operations.ts";
 import { acrossRestarts, liveFrames } from "../live_view.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
+import type { Client } from "../../../lib/rpc/client.ts";
+import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -69,6 +71,21 @@ export async function runMachineLock(
   });
 }
 
+/** Asks first if the cancellation wipes the machine that has taken this one's place. */
+async function cancel(
+  operations: Client<typeof MachineOperationService>,
+  machine: string,
+  subject: string,
+  options: LeaveOptions,
+): Promise<void> {
+  const planned = await operations.cancelReplacement({ machine, dryRun: true });
+  if (planned.alsoWipes !== "") {
+    confirm({ effects: planned.effects, question: `Cancel ${subject}?` }, options);
+  }
+  const { effects } = await operations.cancelReplacement({ machine, alsoWipes: planned.alsoWipes });
+  console.log(`${subject} is canceled: ${effects.join("; ")}`);
+}
+
 /** Replaces a machine, and waits until it has left its cluster. */
 export async function runMachineReplace(word: string, options: LeaveOptions): Promise<void> {
   if (options.release && !options.wait) {
@@ -77,8 +94,7 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
   const untilMs = Date.now() + readTimeout(options.timeout);
   await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     if (options.cancel === true) {
-      const { effects } = await operations.cancelReplacement({ machine });
-      return console.log(`the replacement of machine ${word} is canceled: ${effects.join("; ")}`);
+      return await cancel(operations, machine, `the replacement of machine ${word}`, options);
     }
     const successor = options.with === undefined ? "" : await resolveMachine(state, options.with);
     const node = await findResource(state, MachineSetNode, machine);
@@ -155,8 +171,7 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
     if (options.cancel === true) {
-      const { effects } = await operations.cancelReplacement({ machine });
-      return console.log(`the removal of machine ${word} is canceled: ${effects.join("; ")}`);
+      return await cancel(operations, machine, `the removal of machine ${word}`, options);
     }
     const names = await readHostNames(state);
     const wipe = async (dryRun: boolean): Promise<string[]> =>

@@ -17,8 +17,8 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { withEtcdMutex } from "../../safety/etcd/mutex.ts";
 import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
-import { lookupsOf } from "../../../resources/rules.ts";
 import { allFinished } from "../../../lib/base/awaitable.ts";
+import { lookupsOf } from "../../shared/state_lookups.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 

@@ -37,11 +37,11 @@ import {
   findSurplus,
   whyTooLate,
 } from "../../../resources/cluster/node_removal_rules.ts";
-import { lookupsOf } from "../../../resources/rules.ts";
 import { withSize } from "./resize.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { getNamed } from "../../changes/named.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -139,12 +139,17 @@ async function growSet(operation: Operation, { metadata }: Node, by: number): Pr
 /**
  * Cancels a requested replacement, or a removal that has taken no irreversible step. If the set is
  * full, the machine that has taken this one's place leaves; without one, the set grows.
+ *
+ * @param reviewed The machine that the user has agreed to lose instead; empty for none.
  */
-export async function keep(operation: Operation): Promise<string[]> {
+export async function keep(operation: Operation, reviewed?: string): Promise<string[]> {
   const { state, id, dryRun } = operation;
   const node = peekResource(state, MachineSetNode, id) ?? getNode(operation);
   const why = whyTooLate(node.metadata, lookupsOf(state));
   if (why !== undefined) throw refusal(operation, `the removal ${describeTooLate(why)}`);
+  if (reviewed !== undefined && reviewed !== (findDisplaced(operation) ?? "")) {
+    throw refusal(operation, "the machines of its set have changed since the plan; try again");
+  }
   const kept = withoutRemoval(node.metadata);
   const { surplus, spare } = findSurplus(kept, lookupsOf(state));
   const effects = ["it stays in its machine set"];
@@ -164,6 +169,14 @@ export async function keep(operation: Operation): Promise<string[]> {
   await writeFor(operation, "update", draftOf(MachineSetNode, kept, node));
   await withdrawRequest(operation, DisruptionPurpose.REMOVAL);
   return effects;
+}
+
+/** The machine that leaves, if any, when {@linkcode keep} keeps this one. */
+export function findDisplaced({ state, id }: Operation): string | undefined {
+  const node = peekResource(state, MachineSetNode, id)?.metadata;
+  if (node === undefined) return undefined;
+  const { surplus, spare } = findSurplus(withoutRemoval(node), lookupsOf(state));
+  return surplus > 0 ? spare : undefined;
 }
 
 /** Wipes a cluster member by removing it from its cluster, the only way that is safe for etcd. */

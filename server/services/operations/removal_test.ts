@@ -157,7 +157,11 @@ Deno.test("a cancellation removes the machine that has taken the place, unless t
           annotations: { ...LOCKED.annotations, [ANNOTATION_REPLACES]: uuid(1) },
         });
       }
-      match(String(await keep(pool.on(1))), isLocked ? /raised to 4/ : /4 has taken its place/);
+      await rejects(keep(pool.on(1), isLocked ? uuid(4) : ""), /changed since the plan/);
+      match(
+        String(await keep(pool.on(1), isLocked ? "" : uuid(4))),
+        isLocked ? /raised to 4/ : /4 has taken its place/,
+      );
       strictEqual(await pool.reconcile(), isLocked ? "4: 1 2 3 4" : "3: 1 2 3 4-");
     }
   }

@@ -30,7 +30,7 @@ import { type Operation, type OperationParts, refusal } from "./operation.ts";
 import { wipeDisks } from "./disks.ts";
 import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, startTask } from "./lifecycle.ts";
-import { keep, replace, setLocked, wipeMember } from "./membership.ts";
+import { findDisplaced, keep, replace, setLocked, wipeMember } from "./membership.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
@@ -76,10 +76,7 @@ function readId(field: string, text: string): string {
  * Serializes per cluster, so that two control planes are not each removed because the other
  * remains.
  */
-function withClusterMutex(
-  operation: Operation,
-  readAndWrite: () => Promise<string[]>,
-): Promise<string[]> {
+function withClusterMutex<T>(operation: Operation, readAndWrite: () => Promise<T>): Promise<T> {
   return withEtcdMutex(
     operation.state,
     operation.cluster ?? "",
@@ -129,7 +126,17 @@ export function createOperationService(parts: OperationParts): Service {
       })(request, call),
       leftByRelease: previewRelease(parts.state, readId("machine", request.machine)),
     }),
-    cancelReplacement: write("keep", keep),
+    cancelReplacement: (request, call) => {
+      const machine = readId("machine", request.machine);
+      const operation = begin(parts, call, "keep", { ...request, machine });
+      return withClusterMutex(
+        operation,
+        async () => ({
+          alsoWipes: findDisplaced(operation) ?? "",
+          effects: await keep(operation, request.alsoWipes),
+        }),
+      );
+    },
     wipe: serve(
       "wipe",
       (operation, { disks, dataDisks, zeroes }) => {

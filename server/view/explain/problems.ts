@@ -123,10 +123,8 @@ function isOutage({ machine, reason: { code } }: Cause): boolean {
 }
 
 function offerCancellation({ machine }: Cause): string {
-  if (machine?.keptBy === undefined) return "";
-  return machine.keptBy === "scale"
-    ? " To cancel the removal, raise the size of the machine set again."
-    : ` To cancel the removal, run \`ctl machine wipe ${machine.id} --cancel\`.`;
+  if (!machine?.canBeKept) return "";
+  return ` To cancel the removal, run \`ctl machine wipe ${machine.id} --cancel\`.`;
 }
 
 /** The urgency of a severity. */

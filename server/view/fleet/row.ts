@@ -27,7 +27,6 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
-  ANNOTATION_SCALED_DOWN,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -73,8 +72,8 @@ export interface Row extends MachineCondition {
   readonly talos: string;
   readonly addresses: string;
   readonly serial: string;
-  /** What cancels the machine's removal; absent unless that is possible. */
-  readonly keptBy?: "cancel" | "scale";
+  /** Set while the machine's removal can be canceled. */
+  readonly canBeKept?: true;
   /** Why the machine is not free. Only {@linkcode findTableRow} sets it and the flag AVAILABLE. */
   readonly unavailable?: string;
 }
@@ -243,7 +242,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     isDown: marks.isDown === true,
     reason: reasonText(state, cause?.message ?? "", { id, name, cluster: spec.cluster }),
     ...isRemovalCancelable(here(node)?.metadata) &&
-      { keptBy: annotations?.[ANNOTATION_SCALED_DOWN] === undefined ? "cancel" : "scale" },
+      { canBeKept: true },
     metadata,
     id,
     name,

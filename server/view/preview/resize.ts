@@ -21,9 +21,9 @@ import { MachineSetAllocation } from "../../../resources/cluster/machine_set_sta
 import { withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { lookupsOf } from "../../../resources/rules.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { readerOf } from "./context.ts";
+import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 
 type SetResource = Resource<typeof MachineSet>;
 

@@ -104,16 +104,22 @@ export async function planCalls(
   }
   const { method, group = "machine", words: [subcommand, ...flags], weight }: Operation =
     OPERATIONS[verb];
+  const spares = new Map<string, { alsoWipes: string }>();
   const ask = ({ id }: MachineRow, dryRun: boolean) =>
-    api.client(MachineOperationService)[method]({ ...choices, machine: id, dryRun }, {
+    api.client(MachineOperationService)[method]({
+      ...choices,
+      ...spares.get(id),
+      machine: id,
+      dryRun,
+    }, {
       timeoutMs: TIMEOUT_MS,
     });
   const answers = new Map<MachineRow, string[] | string>();
-  await forEachConcurrently(
-    rows,
-    async (row) =>
-      void answers.set(row, await ask(row, true).then(({ effects }) => effects, formatError)),
-  );
+  await forEachConcurrently(rows, async (row) => {
+    const reply = await ask(row, true).catch(formatError);
+    answers.set(row, typeof reply === "string" ? reply : reply.effects);
+    if (typeof reply !== "string") spares.set(row.id, { alsoWipes: reply.alsoWipes });
+  });
   const skipped: string[] = [];
   const weakened = new Set<string>();
   const taken = rows.filter((row) => {
@@ -155,7 +161,7 @@ export async function planCalls(
     follow: taken.map(machineRef),
     independent: true,
     skipped,
-    weight,
+    weight: spares.values().some(({ alsoWipes }) => alsoWipes) ? "dataLoss" as const : weight,
   };
   const leaving = verb === "Replace" || verb === "Remove from cluster" ? taken : [];
   return await withOwners(api, plan, MachineSetNode, ...leaving.map(({ id }) => id));
