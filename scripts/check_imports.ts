@@ -93,6 +93,7 @@ const CLI_RULE: Rule = {
   dynamic: [
     "server/services/bundles/",
     "server/config/",
+    "server/migrations/pending.ts",
     "server/restore/",
     "server/serve.ts",
     "server/ui/",

@@ -122,6 +122,37 @@ for (const release of ["77459a4", "23b901b7", "2f9d4277", "e11197b1"]) {
   );
 }
 
+recordingTest(
+  "a removal that waited under 0.4.0 still waits, and can be canceled",
+  "data/released/e11197b1/sqlite",
+  async (recording) => {
+    await using cleanup = new AsyncDisposableStack();
+    const [home, worker] = [
+      await copyServer(cleanup, recording),
+      "f6c54098-d9b0-4161-a3af-ab6aa763269d",
+    ];
+    await Deno.writeTextFile(`${home}/old.yaml`, JSON.stringify(settingsOf(home)));
+    const changes = await batutaIn(cleanup, home)(
+      "state",
+      "changes",
+      "--config",
+      `${home}/old.yaml`,
+    ).ended;
+    strictEqual(changes.code, 0, changes.errors);
+    ok(!changes.out.includes(worker), changes.out);
+    const server = cleanup.use(await startSecured(settingsOf(home)));
+    const admin = { OMNI_SERVICE_ACCOUNT_KEY: (await server.as("auditor", "Admin")).serviceKey };
+    const ctl = ctlOf(cleanup, home, server);
+    const phaseOf = async (type: string) =>
+      parse(await ctl(admin, "get", type, worker, "-o", "yaml")).metadata.phase;
+    strictEqual(await phaseOf("machinesetnodes"), "tearingDown");
+    match(await ctl(admin, "machine", "wipe", worker, "--cancel"), /is canceled: it stays/);
+    for (const type of ["machinesetnodes", "clustermachines"]) {
+      strictEqual(await phaseOf(type), "running");
+    }
+  },
+);
+
 /** The spec of each resource of a stopped server, by type and ID. */
 async function readResources(home: string, key: Uint8Array): Promise<Map<string, string>> {
   const store = await openSqliteStore({ path: `${home}/state.sqlite`, keys: { current: key } });
