@@ -70,7 +70,6 @@ const MAX_FORMER_MEMBERS = 32;
 
 /** How many more machines a set needs from its machine class. */
 export function countMissing(set: SetResource, members: readonly SetMember[]): number {
-  if (allocationOf(set) === undefined) return 0;
   const open = replacementsOf(members).filter(({ old, named, successor }) =>
     named === "" && successor === undefined && !old.isLocked
   );

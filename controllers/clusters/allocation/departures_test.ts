@@ -3,11 +3,11 @@
 import { match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../../lib/base/reason.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { type DepartureFacts, planDepartures } from "./departures.ts";
-import type { SetMember } from "./members.ts";
+import { fakeMembers } from "./testing.ts";
 
 const PLANES = fakeResource(MachineSet, "p", {}, { labels: { [LABEL_CONTROL_PLANE_ROLE]: "" } });
 const WORKERS = fakeResource(MachineSet, "w", {});
@@ -21,35 +21,15 @@ const OF_CLASS = fakeResource(
   PLANES.metadata,
 );
 const EMPTIED = fakeResource(MachineSet, "p", { machineAllocation: {} }, PLANES.metadata);
-
-/**
- * `a` stays, `a-` is removed, `a>` leaves; `!` is off, `?` is unhealthy, `+` is not in etcd yet;
- * `~` is ready but has not passed the health gate, `*` is not ready but serves the API;
- * `^` is ready but serves none.
- */
-function memberOf(word: string): SetMember {
-  const id = word.charAt(0);
-  return {
-    id,
-    node: fakeResource(MachineSetNode, id, {}),
-    membership: word.includes("-") ? "removed" : word.includes(">") ? "leaving" : "staying",
-    isConnected: !word.includes("!"),
-    isReady: !/[!?+*]/.test(word),
-    healthGateReason: word.includes("~") ? "kube-apiserver has not started" : "",
-    ...(word.includes("*") ? { servesApi: true } : {}),
-    ...(word.includes("^") ? { servesApi: false } : {}),
-    isLocked: false,
-    etcd: word.includes("+") ? "none" : /[!?]/.test(word) ? "unhealthy" : "healthy",
-  };
-}
+const CLOSED = {
+  hold: { kind: "window", blocker: RolloutReason.OutsideMaintenanceWindow("closed") },
+} as const;
 
 Deno.test("planDepartures() admits machines by the holds, quorum and health gate", () => {
   const cases:
     readonly (readonly [typeof PLANES, string, string, RegExp, Partial<DepartureFacts>?])[] = [
       [WORKERS, "a- b- c-", "cba", /^$/],
-      [WORKERS, "a- b-?", "b", /closed/, {
-        hold: { kind: "window", blocker: RolloutReason.OutsideMaintenanceWindow("closed") },
-      }],
+      [WORKERS, "a- b-?", "b", /closed/, CLOSED],
       [WORKERS, "a- b-?", "", /paused/, {
         hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
       }],
@@ -64,6 +44,8 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
       [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
       [PLANES, "a-+ b+", "", /may have been started on a/, { hasEtcd: false, starter: "a" }],
       [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],
+      [PLANES, "a-?", "", /etcd would be lost/, CLOSED],
+      [WORKERS, "a-?", "a", /^$/, CLOSED],
       [PLANES, "a- b-", "ba", /^$/],
       [PLANES, "a~ c-", "", /c keeps serving.*a: kube-apiserver has not started/],
       [PLANES, "a~ c-", "", /c keeps serving/, { nowMs: 601_000 }],
@@ -88,7 +70,7 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
       [PLANES, "a~ c-^", "c", /^$/],
     ];
   for (const [set, words, expected, why, change] of cases) {
-    const members = words.split(" ").map(memberOf);
+    const members = fakeMembers(words);
     const { admitted, reason } = planDepartures(set, {
       members,
       hasEtcd: true,

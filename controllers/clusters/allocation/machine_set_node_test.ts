@@ -1,103 +1,32 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../lib/base/clock.ts";
-import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
-import {
-  ClusterMachine,
-  ClusterMachineStatus,
-} from "../../../resources/cluster/cluster_machine.ts";
-import {
-  MachineSet,
-  MachineSetNode,
-  NodeForceDestroyRequest,
-} from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_ETCD_HEALTH,
   ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_MAY_DRAIN,
-  ANNOTATION_MAY_LEAVE,
-  ANNOTATION_REPLACE,
-  ANNOTATION_SCALED_DOWN,
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_CONTROL_PLANE_ROLE,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
-  LABEL_MACHINE_SET,
-  LABEL_READY_TO_USE,
-  LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
-import { machineSetNodeController } from "./machine_set_node.ts";
-import { createNodePort } from "./node_port.ts";
 import {
-  createRunningMachine,
-  HEALTHY_KUBERNETES,
-  HEALTHY_TALOS,
-} from "../../safety/health/testing.ts";
-import { fakeEtcd } from "../../safety/etcd/testing.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-
-const NAME = "cluster.MachineSetNodeController";
-const WORKERS = { [LABEL_CLUSTER]: "c", [LABEL_WORKER_ROLE]: "" };
-const PLANES = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
-const IN_SET = { ...WORKERS, [LABEL_MACHINE_SET]: "w" };
-const ALL = { machineAllocation: { name: "class", allocationType: 1 } };
-
-function sized(machineCount: number) {
-  return { machineAllocation: { name: "class", machineCount } };
-}
-
-/** A state with free machines of the class; the controller does not run yet. */
-async function prepare(machines: readonly string[], matchLabels = ["rack"]): Promise<Harness> {
-  const harness = startHarness({ destroys: [MachineSetNode] });
-  await harness.create(ClusterConfigVersion, "c", { version: "v1.12" });
-  await harness.create(MachineClass, "class", { matchLabels });
-  for (const id of machines) await addMachine(harness, id);
-  return harness;
-}
-
-async function run(harness: Harness, settleMs = 0): Promise<void> {
-  const nodes = createNodePort(await harness.state());
-  const health = { talos: { ...HEALTHY_TALOS, ...fakeEtcd("") }, kubernetes: HEALTHY_KUBERNETES };
-  await harness.restart(
-    machineSetNodeController({ ...health, nodes, clock: systemClock, settleMs }),
-  );
-  await harness.settled();
-}
-
-async function addMachine(harness: Harness, id: string, labels = {}, spec = {}): Promise<void> {
-  await harness.create(MachineStatus, id, {
-    connected: true,
-    maintenance: true,
-    talosVersion: "v1.12.11",
-    ...spec,
-  }, { labels: { [LABEL_READY_TO_USE]: "", rack: "4", ...labels } });
-}
-
-async function bringUp(harness: Harness, id: string, ready = true): Promise<void> {
-  await harness.create(ClusterMachine, id, {}, { labels: IN_SET });
-  await harness.create(ClusterMachineStatus, id, { ready }, {
-    labels: { ...IN_SET, [LABEL_CONNECTED]: "" },
-  });
-}
-
-async function idsOf(harness: Harness, set = "w"): Promise<string[]> {
-  await harness.settled();
-  return (await harness.list(MachineSetNode)).map(({ metadata }) => metadata)
-    .filter(({ phase, labels }) => phase === "running" && labels[LABEL_MACHINE_SET] === set).map((
-      { id },
-    ) => id);
-}
+  addMachine,
+  ALL,
+  bringUp,
+  idsOf,
+  IN_SET,
+  NAME,
+  PLANES,
+  prepare,
+  run,
+  sized,
+  WORKERS,
+} from "./testing_harness.ts";
 
 Deno.test("a class selects with every operator and unit", async () => {
   const cases: readonly (readonly [string[], string])[] = [
@@ -226,133 +155,38 @@ Deno.test("stored nodes with an owner are kept, and their owner is removed", asy
   ok(metadata.owner === "" && LABEL_FROM_CLASS in metadata.labels);
 });
 
-Deno.test("a machine that is replaced leaves when the new one has passed the health gate", async () => {
-  for (const [spec, named, successor] of [[sized(1), "", "m2"], [{}, "m3", "m3"]] as const) {
-    await using harness = await prepare(["m1", "m2", "m3"]);
-    await harness.create(MachineSet, "w", spec, { labels: WORKERS });
-    await harness.create(MachineSetNode, "m1", {}, {
-      labels: IN_SET,
-      annotations: { [ANNOTATION_REPLACE]: named },
-    });
-    await bringUp(harness, "m1");
-    await run(harness);
-    deepStrictEqual(await idsOf(harness), ["m1", successor]);
-    await bringUp(harness, successor);
-    deepStrictEqual(await idsOf(harness), ["m1", successor]);
-    await harness.create(ClusterMaintenance, "c", { controlPlaneWatch: "0s" });
-    await createRunningMachine(harness, successor);
-    await harness.eventuallyGone(MachineSetNode, "m1");
-  }
-});
-
-Deno.test("the removal of a named successor cancels the replacement", async () => {
-  await using harness = await prepare(["m1", "m2"]);
-  await harness.create(MachineSet, "w", {}, { labels: WORKERS });
-  await harness.create(MachineSetNode, "m1", {}, {
-    labels: IN_SET,
-    annotations: { [ANNOTATION_REPLACE]: "m2" },
+Deno.test("a set reports a missing class, unless its cluster is locked", async () => {
+  await using harness = await prepare(["m1"]);
+  await harness.create(MachineSet, "w", { machineAllocation: { name: "typo", machineCount: 1 } }, {
+    labels: WORKERS,
   });
   await run(harness);
-  await harness.update(MachineSetNode, "m2", {}, { finalizers: ["test"] });
-  await harness.teardown(MachineSetNode, "m2");
-  await harness.eventually(
-    MachineSetNode,
-    "m1",
-    ({ metadata }) => strictEqual(ANNOTATION_REPLACE in metadata.annotations, false),
-  );
-});
-
-Deno.test("the only etcd member is not removed before its replacement has joined etcd", async () => {
-  await using harness = await prepare(["m1", "m2"]);
-  const labels = { ...PLANES, [LABEL_MACHINE_SET]: "p", [LABEL_CONNECTED]: "" };
-  const inEtcd = { annotations: { [ANNOTATION_ETCD_HEALTH]: "healthy" } };
-  await harness.create(MachineSet, "p", {}, { labels: PLANES });
-  await harness.create(MachineSetNode, "m1", {}, {
-    labels,
-    annotations: { [ANNOTATION_REPLACE]: "m2" },
-  });
-  for (const id of ["m1", "m2"]) {
-    await harness.create(ClusterMachine, id, {}, { labels });
-    await harness.create(ClusterMachineStatus, id, { ready: false }, { labels });
-  }
-  await harness.update(ClusterMachineStatus, "m1", {}, inEtcd);
-  await run(harness);
-  deepStrictEqual(await idsOf(harness, "p"), ["m1", "m2"]);
-  await harness.update(ClusterMachineStatus, "m2", {}, inEtcd);
-  deepStrictEqual(await idsOf(harness, "p"), ["m2"]);
-});
-
-Deno.test("a set of a locked cluster adds no machine, and only records a removal", async () => {
-  await using harness = await prepare(["m1", "m2", "m3"]);
-  await harness.create(MachineSet, "w", sized(2), { labels: WORKERS });
-  await run(harness);
-  await bringUp(harness, "m2", false);
-  await bringUp(harness, "m1");
-  await harness.update(MachineSetNode, "m2", {}, { finalizers: ["test"] });
+  match((await harness.eventuallyWaits(NAME, "w")).reason, /class "typo" does not exist/);
   await harness.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
   await harness.update(MachineSet, "w", sized(1));
-  deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
-  await harness.update(MachineSet, "w", sized(3));
-  deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
-});
-
-/** The class-based set `w` after a scale-down from two machines, whose machine `m2` is draining. */
-async function scaleDown(): Promise<Harness> {
-  const harness = await prepare(["m1", "m2", "m3"]);
-  const annotations = { [ANNOTATION_LEAVE_FIRST]: "m2" };
-  await harness.create(MachineSet, "w", sized(2), { labels: WORKERS, annotations });
-  await run(harness);
-  for (const id of ["m1", "m2"]) {
-    await bringUp(harness, id);
-    await harness.create(ClusterMachineConfigStatus, id, { clusterMachineConfigSha256: "a" });
-    await harness.update(MachineSetNode, id, {}, { finalizers: ["test"] });
-  }
-  await harness.update(MachineSet, "w", sized(1));
-  deepStrictEqual(await idsOf(harness), ["m1"]);
-  return harness;
-}
-
-async function annotationsOf(harness: Harness, id: string): Promise<string[]> {
   await harness.settled();
-  return Object.keys((await harness.find(MachineSetNode, id))?.metadata.annotations ?? {}).sort();
-}
-
-Deno.test("a set that grows again takes back the machine that it is draining", async () => {
-  await using harness = await scaleDown();
-  deepStrictEqual(await annotationsOf(harness, "m2"), [
-    ANNOTATION_MAY_DRAIN,
-    ANNOTATION_SCALED_DOWN,
-  ]);
-  await harness.update(MachineSet, "w", sized(2));
-  deepStrictEqual([await idsOf(harness), await annotationsOf(harness, "m2")], [["m1", "m2"], []]);
+  strictEqual((await harness.find(MachineSetAllocation, "w"))?.spec.missing, 1);
 });
 
-Deno.test("a set takes back no machine whose guards have passed", async () => {
-  await using harness = await scaleDown();
-  await harness.update(ClusterMachineConfigStatus, "m2", { removal: { isCleared: true } });
+Deno.test("a set that has just lost its class keeps its nodes' labels, for the client that lists them", async () => {
+  await using harness = await prepare(["m1"]);
+  await harness.create(MachineSet, "w", sized(1), { labels: WORKERS });
   await run(harness);
-  await harness.update(MachineSet, "w", sized(2));
-  deepStrictEqual(await idsOf(harness), ["m1", "m3"]);
-  ok((await annotationsOf(harness, "m2")).includes(ANNOTATION_MAY_LEAVE));
+  await run(harness, 600_000);
+  await harness.update(MachineSet, "w", {});
+  await harness.settled();
+  ok(LABEL_FROM_CLASS in (await harness.eventually(MachineSetNode, "m1")).metadata.labels);
+  await harness.update(MachineSetNode, "m1", {}, { labels: IN_SET });
+  await harness.eventuallyGone(MachineSetAllocation, "w");
 });
 
-Deno.test("a set takes back no machine that a user has released", async () => {
-  await using harness = await scaleDown();
-  await harness.create(NodeForceDestroyRequest, "m2", {});
-  await harness.update(MachineSet, "w", sized(2));
-  deepStrictEqual(await idsOf(harness), ["m1", "m3"]);
-});
-
-Deno.test("a paused set records its whole surplus at once, and starts no removal", async () => {
-  await using harness = await prepare(["m1", "m2", "m3"]);
-  await harness.create(MachineSet, "w", sized(3), { labels: WORKERS });
-  await harness.create(ClusterMaintenance, "c", { pause: {} });
+Deno.test("a deleted set gives up the nodes that an older release has stored with an owner", async () => {
+  await using harness = await prepare([]);
+  await harness.create(MachineSet, "w", sized(0), { labels: WORKERS });
   await run(harness);
-  for (const id of ["m1", "m2", "m3"]) {
-    await bringUp(harness, id);
-    await harness.update(MachineSetNode, id, {}, { finalizers: ["test"] });
-  }
-  await harness.update(MachineSet, "w", { ...sized(1), deleteStrategy: 1 });
-  deepStrictEqual(await idsOf(harness), ["m1"]);
-  deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
+  await harness.stop();
+  await harness.create(MachineSetNode, "m1", {}, { labels: IN_SET, owner: NAME });
+  await harness.teardown(MachineSet, "w");
+  await run(harness);
+  strictEqual((await harness.find(MachineSetNode, "m1"))?.metadata.owner, "");
 });

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { rejects, strictEqual } from "node:assert/strict";
+import { listResources, putResource } from "../../../lib/cosi/typed.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { createNodePort } from "./node_port.ts";
+import { fakeSet, fakeState } from "./testing.ts";
+
+Deno.test("a node port writes nothing on the basis of an outdated size or node", async () => {
+  const { state, put } = fakeState();
+  const [port, labels] = [createNodePort(state), { [LABEL_MACHINE_SET]: "workers" }];
+  const set = put(MachineSet, "workers", fakeSet(1).spec);
+  put(MachineSetNode, "a", {}, { labels });
+  const other = put(MachineSetNode, "o", {});
+  const shown = () =>
+    state.snapshot(MachineSetNode).map(({ metadata }) => `${metadata.id} ${metadata.phase}`).join();
+  const nodes = () => listResources(state, MachineSetNode, labels);
+  const changes = [{ id: "a", phase: "tearingDown" }, { id: "b" }, { id: "o" }] as const;
+  await port.write(fakeSet(2), nodes(), changes);
+  await port.write(set, [], changes);
+  await putResource(state, MachineSetNode, { id: "o", spec: {}, annotations: { new: "" } });
+  await port.edit(other, { phase: "tearingDown" });
+  strictEqual(shown(), "a running,o running");
+  await port.write(set, nodes(), changes);
+  await state.destroy(other.metadata);
+  await port.edit(other, {});
+  strictEqual(shown(), "a tearingDown,b running");
+  await state.close();
+  await rejects(port.write(set, nodes(), [{ id: "c" }]), /closed/);
+});
