@@ -14,7 +14,12 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -23,7 +28,7 @@ import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import { beginRestoreChecks, restoreCheckReconciler } from "./restore_checks.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 
 function configOf(kubernetes: string, ca = "old"): string {
   return `version: v1alpha1
@@ -186,4 +191,21 @@ Deno.test("a removal that may have been canceled after the backup keeps the clus
   const { pause, check } = await restore({ wasBeingRemoved: true });
   match(pause ?? "", /machines differ/);
   match(check?.differences.join() ?? "", /resuming the cluster wipes it.*wipe m --cancel/);
+});
+
+Deno.test("a pending replacement, and a scale-down without named machines, are differences", async () => {
+  const { state } = await restore({});
+  const labels = { [LABEL_CLUSTER]: "one", [LABEL_MACHINE_SET]: "w" };
+  await putResource(state, MachineSet, { id: "w", spec: { machineAllocation: {} }, labels });
+  await putResource(state, MachineSetNode, {
+    id: "m",
+    spec: {},
+    labels,
+    annotations: { [ANNOTATION_REPLACE]: "" },
+  });
+  await beginRestoreChecks(state, Date.now());
+  match(
+    String(peekResource(state, RestoreCheck, "one")?.spec.differences),
+    /m was being replaced.*set w was scaling down/,
+  );
 });
