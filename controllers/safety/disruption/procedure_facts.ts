@@ -50,6 +50,9 @@ export interface ProcedureAction {
   readonly drain?: DrainRules;
 }
 
+/** The interval at which a failed call is repeated, in ms. */
+export const CALL_RETRY_MS = 2_000;
+
 /** Changed fields of a MachineDisruption. */
 export type Changes = Partial<Omit<MachineDisruptionSpec, "$typeName" | "$unknown">>;
 

@@ -21,38 +21,33 @@ import {
   MachineDisruptionSpec_Step as Step,
   MachineDisruptionSpecSchema,
   RebootSlot,
-  RequestedRebootSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import type { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { decideRebootSlot } from "./reboot_slot.ts";
-import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { decideRebootSlot, planReboot } from "./requested_reboot.ts";
 import { findRequest, listPendingOperations, type PendingOperation } from "./pending_operations.ts";
-import { LOST_MS, NO_API_MS } from "./timers.ts";
+import { NO_API_MS } from "./timers.ts";
 import { applies, asGuarded, findRefusal } from "./guards.ts";
 import { admits, isFarBack } from "./budget_plan.ts";
 import { decideCondition } from "../health/condition.ts";
-import type {
-  Changes,
-  DrainRules,
-  Move,
-  ProcedureAction,
-  ProcedureFacts,
-  Situation,
+import {
+  CALL_RETRY_MS,
+  type Changes,
+  type DrainRules,
+  type Move,
+  type ProcedureAction,
+  type ProcedureFacts,
+  type Situation,
 } from "./procedure_facts.ts";
 import { isNodeChange, lacksRolloutSlot } from "./operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 
-const CALL_RETRY_MS = 2_000;
 /** The requeue interval while a timeout may expire, in ms. */
 const REQUEUE_MS = 10_000;
 
@@ -186,7 +181,9 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     const added = record.purpose === Purpose.DRAIN && !record.isDrained
       ? operations
       : operations.filter(({ operationId }) => !current?.spec.tickets.includes(operationId));
-    return needsDrain({ ...situation, operations: added }) ? begin(situation) : reboot(situation);
+    return needsDrain({ ...situation, operations: added })
+      ? begin(situation)
+      : planReboot(situation);
   },
   [Step.UNCORDON]: () => ({}),
 };
@@ -295,60 +292,6 @@ function endOfDrain(
       return { onTimeout, withoutApi: drainMode === "strict" ? "block" : "proceed", advice };
     }
   }
-}
-
-/** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
-function reboot(situation: Situation): Move {
-  const { record, operations, boot, upgrade, verdict, nowMs } = situation;
-  const { operationId } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
-  if (operationId === undefined) return {};
-  const { RebootInProgress, RebootStalled } = DisruptionReason;
-  const isReachable = situation.evidence?.live !== undefined;
-  const progress = record.reboot?.ticket === operationId ? record.reboot : undefined;
-  if (progress === undefined || progress.boot === boot && progress.sent === undefined) {
-    if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
-      return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
-    }
-    if (record.rebootSlot !== RebootSlot.HELD) {
-      return { waiting: RolloutReason.WaitingForRolloutSlot() };
-    }
-    if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
-    const waiting = RebootInProgress("requesting a reboot");
-    if (progress === undefined) {
-      if (situation.baselineWait !== undefined) return { waiting: situation.baselineWait };
-      const tolerated = [...situation.failing ?? []];
-      const changes = {
-        reboot: create(RequestedRebootSchema, {
-          ticket: operationId,
-          boot,
-          tolerated,
-          baseline: situation.baseline,
-        }),
-      };
-      return { changes, waiting, retryAfterMs: 0 };
-    }
-    return {
-      call: "reboot",
-      waiting: record.blocker ? storedReason(record.blockerCode, record.blocker) : waiting,
-      retryAfterMs: CALL_RETRY_MS,
-    };
-  }
-  if (progress.boot === boot && situation.evidence !== undefined && !isReachable) {
-    // Some machines keep their WireGuard key, so going down is the only sign of their reboot.
-    const waiting = RebootInProgress("the machine is rebooting");
-    return { changes: { reboot: { ...progress, boot: "" } }, waiting, retryAfterMs: 0 };
-  }
-  // A machine that still waits for its first configuration has no health gate to pass.
-  const isUnconfigured = progress.boot !== boot &&
-    !situation.config?.spec.clusterMachineConfigSha256 &&
-    situation.evidence?.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
-  if (verdict?.isPassed || isUnconfigured) return { call: "deleteRequest", retryAfterMs: 0 };
-  const finding = verdict?.reason ?? "the machine is rebooting";
-  const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
-  return {
-    waiting: isLate ? RebootStalled(finding) : RebootInProgress(finding),
-    retryAfterMs: isLate ? REQUEUE_MS : HEALTH_POLL_MS,
-  };
 }
 
 function planRelease(

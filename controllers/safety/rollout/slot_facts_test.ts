@@ -93,7 +93,7 @@ const CHANGES = {
   otherRepair: (w) =>
     w.put(ClusterRepairStatus, "c", { cases: [{ machine: "x", step: "queued" }] }),
   otherDue: (w) => w.put(MachineUpgrade, "x", { standing: UpgradeState.DUE }),
-  otherIll: (w) => w.put(MachineUpgrade, "x", { slotRequest: UNHEALTHY }),
+  otherUnhealthy: (w) => w.put(MachineUpgrade, "x", { slotRequest: UNHEALTHY }),
   otherLocked: (w) => w.put(MachineUpgrade, "x", { standing: UpgradeState.LOCKED }),
   otherAway: (w) => w.put(MachineUpgrade, "x", { standing: UpgradeState.AWAY }),
   recently: (w) => w.put(MachineUpgrade, "x", { since: timestampFromMs(w.nowMs) }),
@@ -224,8 +224,8 @@ testFact(
     [[...FAILED, "oldSlot"], "patch"],
     [[...FAILED, "repairSlot", "repairQueued"], ""],
     [[...FAILED, "upgraded"], ""],
-    [[...FAILED, "upgraded", "otherDue", "otherIll"], "upgrade"],
-    [[...FAILED, "upgraded", "dueAgain", "otherIll"], ""],
+    [[...FAILED, "upgraded", "otherDue", "otherUnhealthy"], "upgrade"],
+    [[...FAILED, "upgraded", "dueAgain", "otherUnhealthy"], ""],
   ],
 );
 
