@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { findProgram, runProgram } from "../../lab/services/daemon.ts";
 import { listMissingPrograms } from "../../lab/services/services.ts";
+import type { RunningFleet } from "../../soulstack/keeper/start_fleet.ts";
 import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarnations.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
-import { soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
+import { readFolder, soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
 import { type Stack, startStack } from "./harness.ts";
 import { assertSameReply, project, upgradeDatabase, useEmptyDatabase } from "./old_database.ts";
 import { type Ask, byRest, type Reply } from "./operator.ts";
@@ -40,6 +41,18 @@ async function openRelease(stack: Stack, recording: Recording) {
   const secrets = JSON.parse(recording.read("vault.json"));
   for (const path of Object.keys(secrets)) stack.services.vault.secrets.set(path, secrets[path]);
   return await upgradeDatabase(stack, dsn, 50);
+}
+
+/** Starts an agent for a recorded host, with a new certificate. */
+async function reconnect(stack: Stack, admin: Ask, fleet: RunningFleet, sid: string) {
+  const document = soulDocument(stack, sid, [fleet.ports]);
+  await onboard(
+    parseSoulConfig(document),
+    sid,
+    (await admin("soul.issue-token", { sid })).bootstrap_token,
+  );
+  startAgent(stack, document);
+  await untilOnline(fleet, sid);
 }
 
 async function compareReply(
@@ -82,14 +95,7 @@ recordingTest(
         git,
       ]);
       await admin("service.update", { name: "notice", git });
-      const document = soulDocument(stack, sid, [fleet.ports]);
-      await onboard(
-        parseSoulConfig(document),
-        sid,
-        (await admin("soul.issue-token", { sid })).bootstrap_token,
-      );
-      startAgent(stack, document);
-      await untilOnline(fleet, sid);
+      await reconnect(stack, admin, fleet, sid);
       const run = { name: "demo", scenario: "create", input: { root: `${stack.folder}/hosts` } };
       const { apply_id } = await admin("incarnation.run", { ...run, skip_offline: true });
       assert.equal((await succeeds({ sql }, apply_id)).hosts, "success skipped skipped");
@@ -149,3 +155,64 @@ for (const [version, commit, apply_id] of RECORDED) {
     },
   );
 }
+
+/** Returns the recorded sources with their tasks moved out of /srv, and without the plug-in. */
+async function sourcesOf({ folder }: Stack, recording: Recording, name: string, ref: string) {
+  const copy = `${folder}/${name}-sources`;
+  await runProgram("git", ["clone", "-qb", ref, recording.url(`${name}.bundle`).pathname, copy]);
+  return Object.fromEntries(
+    Object.entries(readFolder(copy)).filter(([path]) => path.endsWith(".yml")).map((
+      [path, text],
+    ) => [
+      path,
+      text.replace(/^plugins:[^]*/m, "").replace("lab.stamp.present", "core.noop.run")
+        .replace("register.stamp.length", "5").replaceAll("/srv", folder),
+    ]),
+  );
+}
+
+recordingTest(
+  "the tasks that a Keeper of 0.4.0 left pending run once",
+  "data/released/e11197b1/keeper",
+  async (recording, t) => {
+    const missing = listMissingPrograms().join(", ");
+    if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+    await using stack = await startStack();
+    const { sql, admin, fleet } = await openRelease(stack, recording);
+    const git = await stack.commit("board", await sourcesOf(stack, recording, "board", "main"));
+    await stack.commit("motd", await sourcesOf(stack, recording, "motd", "v1"), "v1");
+    await admin("service.update", { name: "board", git });
+    await admin("settings.update", { default_destiny_source: git.replace(/board$/, "{name}") });
+    for (const sid of ["web1.lab.test", "web2.lab.test"]) await reconnect(stack, admin, fleet, sid);
+    const files = {
+      "locked.conf": "81 example-4711",
+      "owing.conf": "81 example-4711",
+      motd: "Hello",
+    };
+    for (const [name, text] of Object.entries(files)) {
+      Deno.writeTextFileSync(`${stack.folder}/${name}`, text, { mode: 0o600 });
+    }
+    const listChanges = async (operation: string, input: Reply) => {
+      const { apply_id } = await admin(operation, input);
+      await succeeds({ sql }, apply_id);
+      const rows = await sql`
+        select sid, name from task_results where run = ${apply_id} and status = 'changed'`;
+      return rows.map(({ sid, name }) => `${sid} ${name}`);
+    };
+    const converge = (name: string) =>
+      listChanges("incarnation.run", {
+        name,
+        scenario: "converge",
+        input: { port: 81, password: "example-4711" },
+      });
+    const push = () =>
+      listChanges("push.apply", { destiny: "motd@v1", inventory: ["web1.lab.test"] });
+    assert.deepEqual(
+      await listChanges("incarnation.rerun-last", { name: "locked", reason: "repaired" }),
+      ["web2.lab.test Restart"],
+    );
+    assert.deepEqual(await converge("owing"), ["web1.lab.test Restart"]);
+    assert.deepEqual(await push(), ["web1.lab.test Publish"]);
+    assert.deepEqual([await converge("locked"), await converge("owing"), await push()].flat(), []);
+  },
+);

@@ -47,7 +47,7 @@ Deno.test("core.vault tasks read the file of secrets, and generate nothing", asy
   strictEqual(await folder.sh("cat out; ! grep -r marked state"), "marked-4711");
 });
 
-Deno.test("a host that is left out keeps its facts and its pending tasks", async () => {
+Deno.test("a host that is left out keeps its facts and its journal entries", async () => {
   using folder = openFolder();
   const restart = `{cmd: 'test ! -e busy && touch restarted', cwd: "${folder.at(".")}"}`;
   writeFiles(
@@ -63,8 +63,8 @@ Deno.test("a host that is left out keeps its facts and its pending tasks", async
   await folder.sh("touch busy");
   await apply(folder, 1, "app go --batch-size 1");
   await folder.sh("rm busy");
-  await apply(folder, 0, "app go --limit a --check");
-  await apply(folder, 0, "app go --limit a");
+  await apply(folder, 3, "app go --limit a --check");
+  match(await apply(folder, 1, "app go --limit a"), /journal.json" has open work:\n.*"restart"/);
   match(await apply(folder, 3, "app go --check"), /restart\n[^]*pending since/);
   await apply(folder, 0, "app go --batch-size 1");
   await folder.sh("test -e restarted");
