@@ -183,6 +183,8 @@ recordingTest(
     await stack.commit("motd", await sourcesOf(stack, recording, "motd", "v1"), "v1");
     await admin("service.update", { name: "board", git });
     await admin("settings.update", { default_destiny_source: git.replace(/board$/, "{name}") });
+    // The recording reaches web2 over SSH.
+    await sql`update souls set transport = 'agent', ssh_target = null where sid = 'web2.lab.test'`;
     for (const sid of ["web1.lab.test", "web2.lab.test"]) await reconnect(stack, admin, fleet, sid);
     const files = {
       "locked.conf": "81 example-4711",
