@@ -18,7 +18,13 @@ function isEntry(entry: StoredEntry | null): boolean {
   if (entry === null) return false;
   const { kind = "onchanges", task = "", input = "", items = [], changed = [] } = entry;
   return ["onchanges", "always", "serial"].includes(kind) &&
-    [entry.hosts, items, [entry.scenario, entry.within, entry.name, task, input]].every(areTexts) &&
+    [entry.hosts, items, entry.targets ?? [], [
+      entry.scenario,
+      entry.within,
+      entry.name,
+      task,
+      input,
+    ]].every(areTexts) &&
     Array.isArray(changed) && changed.every((each) => each?.register && areTexts(each.items ?? []));
 }
 

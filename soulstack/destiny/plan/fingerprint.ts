@@ -48,7 +48,7 @@ export function identify(
 export function identifyValues(values: readonly Value[]): Identity[] {
   return identify(
     values.map((value) => (isMap(value) ? Object.entries(value) : [value]).map(showValue)),
-    (count) => count < values.length,
+    (count) => count < values.length || !isMap(values[0] ?? null),
   );
 }
 

@@ -19,15 +19,9 @@ import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
 import type { Journal, TaskEnd } from "./journal.ts";
 import { idOf } from "./journal_entry.ts";
 import type { OpenWork } from "./open_work.ts";
-import {
-  chainBelow,
-  chainOf,
-  type Entry,
-  mayMakeSecrets,
-  needsServerEvaluation,
-  runsOnce,
-} from "./outline.ts";
+import { chainOf, type Entry, mayMakeSecrets, needsServerEvaluation } from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
+import { checkRequisites, LATER, SKIPPED, unknown } from "./requisites.ts";
 import { hasFailed, type Result } from "./results.ts";
 import type { Iteration, View } from "./view.ts";
 
@@ -65,8 +59,6 @@ export interface Job {
   result?: Result;
 }
 
-const SKIPPED: Result = { status: "skipped" };
-
 const PENDING = 'warning: "onchanges" triggered this task, so it stays pending until it succeeds';
 
 /** The note of work that an earlier run left open. */
@@ -81,9 +73,6 @@ export interface RunContext {
   /** The hosts that get no further requests. */
   readonly lost: Set<string>;
 }
-
-/** Marks a task whose decision is deferred to a later request. */
-const LATER = Symbol("later");
 
 /** The state of one host in a run. */
 export class HostProgress {
@@ -341,7 +330,8 @@ export class HostProgress {
       job.isExcluded = true;
       return SKIPPED;
     }
-    const gate = this.#gateOf(job);
+    const entered = this.#listInherited(job).at(-1)?.tracked.entry;
+    const gate = checkRequisites(view, entry, sid, this.#out, entered);
     if (gate === LATER) return LATER;
     if (gate === SKIPPED) return SKIPPED;
     if (turn === undefined) {
@@ -374,44 +364,6 @@ export class HostProgress {
     };
   }
 
-  /**
-   * Evaluates `onchanges` and `onfail`, or leaves them to the agent if the tasks they refer to are
-   * in the same request.
-   */
-  #gateOf(job: Job): Result | Pick<RenderedTask, "onchangesIdx" | "onfailIdx"> | typeof LATER {
-    const { results, plan } = this.#view;
-    const { entry } = job;
-    const chain = chainBelow(this.#listInherited(job).at(-1)?.tracked.entry, entry);
-    const gate = { onchangesIdx: [] as number[], onfailIdx: [] as number[] };
-    const conditions = (["onfail", "onchanges"] as const).flatMap((key) =>
-      chain.filter(({ task }) => task[key].length > 0)
-        .map(({ task, registers }) => ({
-          key,
-          sources: task[key].flatMap((name) => registers.get(name)?.leaves ?? []),
-        }))
-    );
-    let doubt: Result | undefined;
-    for (const { key, sources } of conditions) {
-      const isForAll = entry.isOnKeeper || key === "onchanges" && runsOnce(entry);
-      const known = (isForAll ? [this.sid, ...plan.sids] : [this.sid]).flatMap((sid) =>
-        results.of(sources, sid)
-      );
-      if (known.some((each) => key === "onfail" ? hasFailed(each) : each.status === "changed")) {
-        continue;
-      }
-      if (plan.isDry && this.#out.length > 0) return LATER;
-      const positions = this.#out.flatMap((job, index) => sources.includes(job.entry) ? index : []);
-      if (positions.length > 0) {
-        // A message has one list of each kind, and assertions are never sent to the agent.
-        if (gate[`${key}Idx`].length > 0 || entry.task.action.kind === "assert") return LATER;
-        gate[`${key}Idx`] = positions;
-      } else if (key === "onchanges" && known.some(({ status }) => status === "unknown")) {
-        doubt = unknown(sources);
-      } else return SKIPPED;
-    }
-    return doubt ?? gate;
-  }
-
   #outputOf(entry: Entry): Contract {
     const { what } = this.#view.plan;
     const applied = chainOf(entry).map(({ task }) => task.action).find((action) =>
@@ -419,13 +371,6 @@ export class HostProgress {
     );
     return applied?.destiny?.output ?? ("output" in what ? what.output : new Map());
   }
-}
-
-function unknown(sources: readonly Entry[]): Result {
-  return {
-    status: "unknown",
-    notes: [`depends on ${sources.slice(0, 3).map(({ task }) => `"${task.name}"`).join(", ")}`],
-  };
 }
 
 function lost({ entry }: Job, reason = "the agent did not answer"): Result {

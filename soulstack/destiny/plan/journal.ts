@@ -82,7 +82,8 @@ export class Journal {
         }
       }
     }
-    for (const work of this.listInherited()) this.#showEarlierChanges(work);
+    const affected = this.listInherited().flatMap((work) => [work, ...this.#passChanges(work)]);
+    for (const work of new Set(affected)) this.#showEarlierChanges(work);
   }
 
   /** Whether this run has skipped a host that an earlier run left inside a `serial` block. */
@@ -103,14 +104,16 @@ export class Journal {
   /** Records that a task is about to be sent. */
   begin(execution: Execution, sid: string): void {
     const [{ entry, turn }, time] = [execution, ++this.#time];
-    for (const work of this.#touchAll(this.#bySource, entry, sid)) work.causes.set(execution, time);
+    for (const work of this.#touchAll(this.#bySource.get(entry), sid)) {
+      work.causes.set(execution, time);
+    }
     for (const work of this.#workWith(entry, sid)) {
       work.begun.add(execution);
       work.done.delete(entry);
       this.#touched.add(work.owner);
     }
     for (const source of chainOf(entry)) {
-      for (const work of this.#touchAll(this.#byRead, source, sid)) {
+      for (const work of this.#touchAll(this.#byRead.get(source), sid)) {
         work.changes.set(execution, {
           register: source.task.register ?? "",
           ...work.owner !== sid && { sid },
@@ -123,7 +126,7 @@ export class Journal {
   /** Takes back what {@linkcode begin} has assumed, and the task has not done. */
   settle(execution: Execution, sid: string, { hasRun, hasChanged, hasFailed }: Effect): void {
     const { entry } = execution;
-    for (const { tracked, causes } of this.#touchAll(this.#bySource, entry, sid)) {
+    for (const { tracked, causes } of this.#touchAll(this.#bySource.get(entry), sid)) {
       if (!(tracked.kind === "onchanges" ? hasChanged : hasRun)) causes.delete(execution);
     }
     for (const work of this.#workWith(entry, sid)) {
@@ -131,7 +134,9 @@ export class Journal {
       work.hasFailed ||= hasFailed;
     }
     for (const source of hasChanged ? [] : chainOf(entry)) {
-      for (const work of this.#touchAll(this.#byRead, source, sid)) work.changes.delete(execution);
+      for (const work of this.#touchAll(this.#byRead.get(source), sid)) {
+        work.changes.delete(execution);
+      }
     }
   }
 
@@ -139,7 +144,9 @@ export class Journal {
   beginLoop(leaf: Entry, sid: string, turns: readonly Iteration[]): void {
     for (const work of this.#loopsOf(leaf, sid)) {
       const [items, [entry]] = [work.beginLoop(turns, ++this.#time), work.inherited];
-      if (entry && items.length > 0) append(this.unmatched, work.owner, { ...entry, items });
+      if (entry && items.length > 0) {
+        append(this.unmatched, work.owner, { ...entry, items, isRemoved: true });
+      }
     }
   }
 
@@ -196,7 +203,7 @@ export class Journal {
     return [
       ...this.unmatched.get(owner) ?? [],
       ...open.map((work) => ({
-        ...this.#tasks.describe(work.tracked, owner),
+        ...work.subject ??= this.#tasks.describe(work.tracked, owner),
         ...work.describeProgress(),
         ...this.#tags && this.#followsTags(work) && { tags: this.#tags },
       })),
@@ -242,6 +249,9 @@ export class Journal {
       // The task may have gained `run_once`.
       return own.leaves.size > 0 ? own : this.#workOf(tracked, WHOLE_RUN);
     }).filter(({ leaves }) => leaves.size > 0);
+    const removed = this.#tasks.findRemoved(entry, found.map(({ tracked }) => tracked), owner);
+    if (found.length === 0 || removed && entry.isRemoved) return false;
+    if (removed) append(this.unmatched, owner, removed);
     for (const work of found) {
       const { registers, task } = work.tracked.entry;
       // Without a usable record of the changes, any source may have changed.
@@ -255,7 +265,17 @@ export class Journal {
       work.inherited.push({ ...entry, ...changed && { changed } });
       this.#touched.add(work.owner);
     }
-    return found.length > 0;
+    return true;
+  }
+
+  /** Gives the earlier changes to the work that this work may trigger, and returns that work. */
+  #passChanges({ tracked, owner, earlierChanges }: OpenWork): OpenWork[] {
+    const followers = this.#touchAll(tracked.followers, owner === WHOLE_RUN ? KEEPER : owner);
+    for (const work of followers) {
+      const host = work.owner === owner ? {} : { sid: owner };
+      work.passedChanges.push(...earlierChanges.map((change) => ({ ...host, ...change })));
+    }
+    return followers;
   }
 
   #showEarlierChanges({ tracked: { kind, entry, leaves }, owner, earlierChanges }: OpenWork): void {
@@ -285,8 +305,8 @@ export class Journal {
   }
 
   /** Returns the work that a task on a host affects. A task on the Keeper affects every host. */
-  #touchAll(index: ReadonlyMap<Entry, TrackedTask[]>, source: Entry, sid: string): OpenWork[] {
-    const affected = (index.get(source) ?? []).flatMap((tracked) =>
+  #touchAll(tasks: readonly TrackedTask[] | undefined, sid: string): OpenWork[] {
+    const affected = (tasks ?? []).flatMap((tracked) =>
       [KEEPER, WHOLE_RUN, ...sid === KEEPER ? this.#view.plan.sids : [sid]]
         .map((owner) => this.#workOf(tracked, owner))
     ).filter(({ leaves }) => leaves.size > 0);

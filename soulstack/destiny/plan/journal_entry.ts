@@ -33,6 +33,12 @@ export type JournalEntry = {
   readonly task?: Fingerprint;
   /** The input of the destiny. */
   readonly input?: Fingerprint;
+  /** The number of tasks inside the task. */
+  readonly size?: number;
+  /** The loop items and the inputs of destinies inside the task. */
+  readonly targets?: readonly Fingerprint[];
+  /** Set if the entry stands only for the tasks or targets that a later run did not have. */
+  readonly isRemoved?: true;
   /** The unfinished items of a loop that stopped halfway. */
   readonly items?: readonly Fingerprint[];
   readonly changed?: readonly EarlierChange[];
@@ -46,15 +52,20 @@ export type JournalEntry = {
 export type OpenEntries = ReadonlyMap<string, readonly JournalEntry[]>;
 
 /** Returns the ID that an operator closes an entry with. The same work has one ID on all hosts. */
-export function idOf({ kind = "onchanges", within, name, task, input }: JournalEntry): string {
-  return shortHash(JSON.stringify([kind, within, name, task, input]));
+export function idOf(
+  { kind = "onchanges", within, name, task, input, isRemoved }: JournalEntry,
+): string {
+  return shortHash(JSON.stringify([kind, within, name, task, input, isRemoved]));
 }
 
 export function describeEntry(entry: JournalEntry): string {
   const { kind = "onchanges", name, within, scenario } = entry;
+  const part = entry.isRemoved ? "a removed part of " : "";
   const noun =
     { onchanges: "triggered task", always: '"always" of', serial: '"serial" task' }[kind];
-  return `entry ${idOf(entry)}, the ${noun} "${name}"${within && ` (${within})`} in "${scenario}"`;
+  return `entry ${idOf(entry)}, ${part}the ${noun} "${name}"${
+    within && ` (${within})`
+  } in "${scenario}"`;
 }
 
 /** Returns one line for each piece of work, with its hosts. */

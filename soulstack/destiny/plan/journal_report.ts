@@ -33,7 +33,7 @@ export function findingsAbout(entries: OpenEntries, { what }: Plan, start: strin
 export function listRefusals(view: View, journal: Journal): Finding[] {
   const [{ plan }, inherited] = [view, journal.listInherited()];
   if (plan.isDry) return [];
-  const isSerial = ({ kind }: JournalEntry) => kind === "serial";
+  const isSerial = ({ kind, isRemoved }: JournalEntry) => kind === "serial" && !isRemoved;
   const stuck = new Map([...journal.unmatched].map(([sid, own]) => [sid, own.filter(isSerial)]));
   for (const work of inherited.filter(({ tracked }) => tracked.kind === "serial")) {
     const isLeftOut = work.leaves.values().some((leaf) =>

@@ -208,6 +208,33 @@ Deno.test("a loop item is found by its value", () => {
   strictEqual(runWith(loopOf("1"), ALL, "", { journal }).kind, "lock");
 });
 
+Deno.test("a task or item that is removed from an open block stays open until it returns", () => {
+  const blockOf = (items: string, last: string) =>
+    scenario([
+      CONF,
+      `{onchanges: [c], block: [${noop("stop", `loop: {items: [${items}]}`)}, ${last}]}`,
+    ]);
+  const whole = blockOf("1, 2", noop("start"));
+  for (const files of [blockOf("1, 3", noop("start")), blockOf("1, 2", "")]) {
+    const { kind, journal } = runWith(files, NONE, "", {
+      journal: runWith(whole, ALL, "a:start").journal,
+    });
+    deepStrictEqual([kind, runWith(files, NONE, "", { journal }).ran], ["lock", "a:conf"]);
+    const back = runWith(whole, NONE, "", { journal });
+    deepStrictEqual([back.kind, back.ran], ["commit", "a:conf a:stop a:stop a:start"]);
+  }
+});
+
+Deno.test("a task that open work triggers sees the earlier changes", () => {
+  const files = scenario([
+    CONF,
+    noop("build", "onchanges: [c], register: b"),
+    noop("deploy", "onchanges: [b], when: register.c.changed"),
+  ]);
+  const { journal } = runWith(files, ALL, "a:build");
+  strictEqual(runWith(files, /build/, "", { journal }).ran, "a:conf a:build a:deploy");
+});
+
 Deno.test("an application of a destiny is found by its input", () => {
   const applyTo = (ids: string, release: number) => ({
     ...scenario(

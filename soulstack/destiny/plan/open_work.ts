@@ -27,6 +27,10 @@ export class OpenWork {
   readonly done = new Map<Entry, number>();
   /** The changes of this run in the registers that the work reads. */
   readonly changes = new Map<Execution, EarlierChange>();
+  /** The earlier changes that the open work which may trigger this work has stored for it. */
+  readonly passedChanges: EarlierChange[] = [];
+  /** Caches the fields of the journal entry that say what it acts on. */
+  subject: JournalEntry | undefined;
   hasFailed = false;
   /** Set when conditions skip work that an earlier run has begun. */
   isSkipped = false;
@@ -60,7 +64,10 @@ export class OpenWork {
   }
 
   get earlierChanges(): EarlierChange[] {
-    return mergeChanges(this.inherited.flatMap(({ changed = [] }) => changed));
+    return mergeChanges([
+      ...this.passedChanges,
+      ...this.inherited.flatMap(({ changed = [] }) => changed),
+    ]);
   }
 
   /** A source that runs after a task, as in a later batch, makes the task due again. */

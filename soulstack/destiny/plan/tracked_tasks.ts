@@ -7,9 +7,17 @@
  * @module
  */
 
+import { Findings } from "../finding.ts";
 import { memoize } from "../memoize.ts";
 import { showValue } from "../value.ts";
-import { firstMatches, identify, identifyValues, type Identity, recognize } from "./fingerprint.ts";
+import {
+  firstMatches,
+  identify,
+  identifyValues,
+  type Identity,
+  recognize,
+  recognizeAll,
+} from "./fingerprint.ts";
 import { type JournalEntry, WHOLE_RUN, type WorkKind } from "./journal_entry.ts";
 import { chainBelow, chainOf, type Entry, runsOnce } from "./outline.ts";
 import { KEEPER } from "./results.ts";
@@ -24,7 +32,9 @@ export interface TrackedTask {
   /** The tasks that must succeed to close it. */
   readonly leaves: readonly Entry[];
   /** The registers whose changes decide which of these tasks run. */
-  readonly reads: readonly Entry[];
+  readonly reads: Entry[];
+  /** The tasks that these trigger, also indirectly, and that read registers. */
+  readonly followers: TrackedTask[];
 }
 
 /** Returns the key of the journal entry that covers a task on a host. */
@@ -40,7 +50,7 @@ function trackedTasksOf(entry: Entry): TrackedTask[] {
     const reads = [...new Set([...read].flatMap(chainOf))].filter((each) =>
       registers.get(each.task.register ?? "") === each
     );
-    return { kind, entry, sources, leaves, reads };
+    return { kind, entry, sources, leaves, reads, followers: [] };
   };
   // A later run has no failure that an `onfail` task could respond to.
   const usual = all.filter(({ onfail }) => onfail.length === 0);
@@ -70,13 +80,49 @@ function destinyOf(application: Entry | undefined): string {
 
 /** An edit rarely changes the names, the parameters and the triggers of a task at once. */
 function fieldsOf({ entry, leaves }: TrackedTask): string[] {
+  const action = ["module", "params", "apply"];
+  const groups = [["name"], ["onchanges"], ["name", "onchanges"], action, [
+    ...action,
+    "loop",
+    "vars",
+    "when",
+    "where",
+  ]];
   return [...new Set(leaves.flatMap((leaf) => chainBelow(entry.parent, leaf)))].flatMap((each) =>
-    [["name"], ["onchanges"], ["module", "params", "apply", "loop", "vars", "when", "where", "on"]]
-      .flatMap((keys) => {
-        const values = keys.map((key) => each.task.node.get(key)?.value ?? null);
-        return values.some(Boolean) ? showValue(values) : [];
-      })
+    groups.flatMap((keys) => {
+      const values = keys.map((key) => each.task.node.get(key)?.value ?? null);
+      return values.some(Boolean) ? showValue(values) : [];
+    })
   );
+}
+
+/** In a `serial` block, files and packages follow the input: only other tasks can be left halfway. */
+function actionsOf({ kind, leaves }: TrackedTask): readonly Entry[] {
+  return leaves.filter(({ task: { action } }) =>
+    kind !== "serial" ||
+    action.kind === "module" && /\.(?:exec|cmd|command|shell|service|systemd)/.test(action.module)
+  );
+}
+
+/** Links each task to those that it triggers, and adds the registers that these read to its own. */
+function linkFollowers(all: readonly TrackedTask[]): void {
+  const readers = all.filter(({ kind, reads }) => kind === "onchanges" && reads.length > 0);
+  const handlers = all.filter(({ kind }) => kind === "onchanges");
+  for (const reader of readers) {
+    const sources = new Set(reader.sources);
+    for (const each of handlers.slice(0, handlers.indexOf(reader)).reverse()) {
+      if (
+        each.entry.registers !== reader.entry.registers || !each.leaves.some((e) => sources.has(e))
+      ) continue;
+      for (const source of each.sources) sources.add(source);
+      each.followers.push(reader);
+      each.reads.push(
+        ...reader.reads.filter((read) =>
+          !each.reads.includes(read) && !chainOf(read).includes(each.entry)
+        ),
+      );
+    }
+  }
 }
 
 function labelOf({ entry: { parent, task: { name, onchanges } } }: TrackedTask) {
@@ -96,6 +142,7 @@ export class TrackedTasks {
     const { what, leaves } = view.plan;
     [this.#view, this.#scenario] = [view, "scenario" in what ? what.scenario.name : what.name];
     this.all = [...new Set(leaves.flatMap(chainOf))].flatMap(trackedTasksOf);
+    linkFollowers(this.all);
     for (const inUnit of Map.groupBy(this.all, ({ entry }) => entry.registers).values()) {
       for (const siblings of Map.groupBy(inUnit, ({ kind }) => kind).values()) {
         const identities = identify(siblings.map(fieldsOf), (count) => count === 1);
@@ -107,12 +154,15 @@ export class TrackedTasks {
   /** Returns the fields of a journal entry that say what it acts on. */
   describe(tracked: TrackedTask, owner: string): JournalEntry {
     const [task, input] = [this.#identities.get(tracked), this.#inputOf(tracked, owner)];
+    const targets = [...new Set(this.#targetsOf(tracked, owner).map((each) => each.fingerprint))];
     return {
       kind: tracked.kind,
       scenario: this.#scenario,
       ...labelOf(tracked),
       ...task && { task: task.fingerprint },
       ...input && { input: input.fingerprint },
+      size: actionsOf(tracked).length,
+      ...targets.length > 0 && { targets },
     };
   }
 
@@ -140,7 +190,34 @@ export class TrackedTasks {
       : firstMatches(candidates, [isEqual, hasLabel, hasSame("name"), hasSame("onchanges")]);
   }
 
-  #inputOf({ entry }: TrackedTask, owner: string): Identity | undefined {
+  /** Returns an entry for the tasks, items and destiny inputs that were removed from found tasks. */
+  findRemoved(
+    stored: JournalEntry,
+    found: readonly TrackedTask[],
+    owner: string,
+  ): JournalEntry | undefined {
+    const present = found.flatMap((each) => this.#targetsOf(each, owner));
+    // The unfinished items of a loop are looked for when it runs.
+    const { missing } = recognizeAll(stored.items ? [] : stored.targets ?? [], present);
+    const isSmaller = found.flatMap(actionsOf).length < (stored.size ?? 0);
+    return isSmaller || missing.length > 0
+      ? { ...stored, targets: missing, isRemoved: true }
+      : undefined;
+  }
+
+  /** Returns the loop items and the inputs of destinies in a task, unless results decide them. */
+  #targetsOf(tracked: TrackedTask, owner: string): Identity[] {
+    const [view, sid] = [new View(this.#view.plan), owner === WHOLE_RUN ? KEEPER : owner];
+    return actionsOf(tracked).flatMap((leaf) => {
+      const items = leaf.task.loop && new Findings().attempt(() => view.identifyItems(leaf, sid));
+      const input = applicationOf(tracked.entry)
+        ? undefined
+        : this.#inputOf({ entry: leaf }, owner);
+      return [...items ?? [], ...input ? [input] : []];
+    });
+  }
+
+  #inputOf({ entry }: Pick<TrackedTask, "entry">, owner: string): Identity | undefined {
     const application = applicationOf(entry);
     return application && this.#inputsOn(owner).get(application);
   }
@@ -149,7 +226,9 @@ export class TrackedTasks {
   #identifyInputs(owner: string): Map<Entry, Identity | undefined> {
     const { plan } = this.#view;
     const [view, sid] = [new View(plan), owner === WHOLE_RUN ? KEEPER : owner];
-    const applications = new Set(this.all.flatMap(({ entry }) => applicationOf(entry) ?? []));
+    const applications = new Set(
+      this.all.flatMap(({ leaves }) => leaves.flatMap((e) => applicationOf(e) ?? [])),
+    );
     return new Map([...Map.groupBy(applications, destinyOf).values()].flatMap((siblings) => {
       const identities = identifyValues(
         siblings.map((each) =>

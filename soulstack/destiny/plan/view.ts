@@ -46,6 +46,12 @@ function dependsOnResults({ task: { when, where, on } }: Entry): boolean {
     );
 }
 
+function identitiesOf(items: ReturnType<typeof renderItems>, { secrets }: Scope): Identity[] {
+  return identifyValues(
+    items.map(([key, item]) => secrets.maskValue(typeof key === "string" ? key : item)),
+  );
+}
+
 type ScopeAdjustment = (scope: Scope, sid: string) => Scope;
 
 /** A plan together with the results so far. */
@@ -78,6 +84,12 @@ export class View {
       new Findings().attempt(() => renderCell(cell, overHosts(this.#scopeOf(entry, sid)))) ?? null;
     const cells = action.kind === "apply" ? [...action.input] : [];
     return Object.fromEntries(cells.map(([name, cell]) => [name, render(cell)]));
+  }
+
+  /** Identifies all items of a loop, whatever its conditions. */
+  identifyItems(entry: Entry, sid: string): Identity[] {
+    const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
+    return loop ? identitiesOf(renderItems(loop.items, overHosts(scope)), scope) : [];
   }
 
   /** Whether `run_once` has chosen another host for a task. */
@@ -164,12 +176,8 @@ export class View {
       );
     }
     let identities: Identity[] | undefined;
-    const identify = () =>
-      identities ??= identifyValues(
-        items.map(([key, item]) => scope.secrets.maskValue(typeof key === "string" ? key : item)),
-      );
     return items.map(([index, item], position) => ({
-      item: () => identify()[position] as Identity,
+      item: () => (identities ??= identitiesOf(items, scope))[position] as Identity,
       label: String(index),
       scope: this.#scopeOf(entry, sid, {
         [loop.as]: item,
