@@ -171,13 +171,15 @@ export function assignReboots(facts: SlotFacts): string[] {
 
 /** The machines that may get a slot now, in order, before etcd is asked. */
 export function candidatesOf(facts: SlotFacts): SlotMember[] {
-  const { reboots = [], ...current } = facts.current;
+  const { members, current: { reboots = [], ...current } } = facts;
   const allowed = allowedOf(facts);
   const next = selectNext(allowed, facts);
-  if (next.length > 0 || reboots.length === 0) return next;
-  // A reboot may be unable to finish without the fix of its own machine, or of a broken one.
+  if (next.length > 0) return next;
+  // A reboot or a removal may be unable to finish without a fix. The etcd mutex guards the quorum.
   const fixes = allowed.filter(({ id, isBroken }) => isBroken || reboots.includes(id));
-  return selectNext(fixes, { ...facts, current });
+  const staying = members.filter(({ isLeaving }) => !isLeaving);
+  const isBlocked = reboots.length > 0 || staying.length < members.length;
+  return isBlocked ? selectNext(fixes, { ...facts, members: staying, current }) : [];
 }
 
 function selectNext(allowed: readonly SlotMember[], facts: SlotFacts): SlotMember[] {

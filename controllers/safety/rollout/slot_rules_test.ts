@@ -70,6 +70,14 @@ Deno.test("a leaving machine is busy only as a connected control plane that does
   ]);
 });
 
+Deno.test("only the fix of a broken control plane passes the removal of another", () => {
+  const leaving = member("b", { isLeaving: true, slotRequest: undefined });
+  const broken = member("a", { isBroken: true });
+  strictEqual(next([member("a", UNHEALTHY), leaving], PLANES), "");
+  strictEqual(plan([broken, leaving], PLANES).action?.kind, "leaves");
+  strictEqual(next([broken, leaving], PLANES, { slots: [slot("c")] }), "");
+});
+
 Deno.test("the strictest limit of the waiting and running operations applies", () => {
   const pair = [member("a"), member("b")];
   const limits = { limit: 2, upgradeLimit: 1 };
