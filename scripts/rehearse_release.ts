@@ -65,7 +65,7 @@ async function main(temporary: string): Promise<void> {
     `${withAbsoluteLinks(notes, build["source-url"] ?? ".")}\n`,
   );
   await verifyRelease(folder, console.log);
-  await runWithOutput(script("run_tests.ts", "--tier=quick,ci", ...TESTS), {
+  await runWithOutput(script("run_tests.ts", ...TESTS), {
     BATUTA_TEST_PROGRAM: join(folder, `batuta-${VERSION}-linux-amd64`),
   });
   console.log(`The rehearsal of ${VERSION} passed. Nothing was published`);
