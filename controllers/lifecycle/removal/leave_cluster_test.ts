@@ -1,11 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { rejects } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
 import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { fakeEtcd, fakeTarget } from "../../safety/etcd/testing.ts";
 
 const TARGET = { machineId: "m", address: "fdae::2", boot: "boot-1" };
+const ETCD = {
+  cluster: "c",
+  findAway: () => Promise.resolve([]),
+  memberId: 1n,
+  nodename: "",
+  addresses: [],
+  peers: [TARGET],
+  otherMemberIds: [],
+};
 const { signal } = new AbortController();
 
 /** Ports of a machine with a configuration. */
@@ -38,17 +50,36 @@ Deno.test("leaveCluster() distinguishes an unconfigured machine from a just conf
 
 Deno.test("leaveCluster() advises a force-remove in each step without a timeout", async () => {
   const { ports } = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
-  const etcd = {
-    cluster: "c",
-    findAway: () => Promise.resolve([]),
-    memberId: 1n,
-    nodename: "",
-    addresses: [],
-    peers: [TARGET],
-    otherMemberIds: [],
-  };
   for (const kind of ["leaveEtcd", "reset", "check"] as const) {
-    const action = { kind, target: TARGET, check: fakeFinalCheck(), etcd };
+    const action = { kind, target: TARGET, check: fakeFinalCheck(), etcd: ETCD };
     await rejects(leaveCluster(ports, action, signal), /batuta ctl machine release/, kind);
   }
+});
+
+Deno.test("leaveCluster() removes a member that has joined etcd late before it resets", async () => {
+  const { ports } = createPorts();
+  const members = fakeEtcd("a b c");
+  const atReset: string[] = [];
+  Object.assign(ports.talos, members, {
+    reset: () => Promise.resolve(atReset.push(members.left())),
+  });
+  const reset = { kind: "reset", target: fakeTarget("a"), check: fakeFinalCheck() } as const;
+  await leaveCluster(ports, reset, signal);
+  await leaveCluster(
+    ports,
+    { ...reset, etcd: { ...ETCD, peers: [..."bc"].map(fakeTarget) } },
+    signal,
+  );
+  deepStrictEqual(atReset, ["a b c", "b c"]);
+});
+
+Deno.test("leaveCluster() advises no force-remove after a refusal, an abort or a bug", async () => {
+  const { ports } = createPorts();
+  const reset = { kind: "reset", target: TARGET, check: fakeFinalCheck() } as const;
+  await rejects(leaveCluster(ports, reset, signal), /machine release/);
+  await rejects(leaveCluster(ports, reset, AbortSignal.abort()), /Nobody asks/);
+  const check = fakeFinalCheck(RolloutReason.ClusterLocked());
+  await rejects(leaveCluster(ports, { ...reset, check }, signal), BlockedError);
+  ports.talos.reset = () => Promise.reject(new TypeError("a bug"));
+  await rejects(leaveCluster(ports, reset, signal), TypeError);
 });

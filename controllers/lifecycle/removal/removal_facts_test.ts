@@ -10,8 +10,14 @@ import { fakeTarget } from "../../safety/etcd/testing.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 
 /** Reads the facts of a removal that is at this step, in a cluster that the machine joined at `joinedMs`. */
 function gather(world: World, id: string, step: RemovalStep, joinedMs = 0) {
@@ -48,4 +54,50 @@ Deno.test("a removal wipes no data disk that was named during an earlier members
   const askedMs = instantMs(metadata.created);
   deepStrictEqual((await gather(world, "w", RemovalStep.RESET, askedMs)).dataDisks, spec.dataDisks);
   deepStrictEqual((await gather(world, "w", RemovalStep.RESET, askedMs + 1)).dataDisks, []);
+});
+
+Deno.test("only the deletion of the cluster or of its control plane set skips the guards and etcd", async () => {
+  const cases = [
+    [Cluster, "c", "a", true],
+    [Cluster, "c", "w", true],
+    [MachineSet, "s", "a", true],
+    [MachineSet, "s", "w", false],
+  ] as const;
+  for (const [type, name, id, skips] of cases) {
+    const world = createWorld();
+    world.edit(type, name, { phase: "tearingDown" });
+    const { isClusterLeaving, check, etcd } = await gather(world, id, RemovalStep.DRAIN);
+    deepStrictEqual([isClusterLeaving, !check.refusal, etcd], [skips, skips, undefined]);
+  }
+});
+
+Deno.test("a dead worker waits for its turn until it is wiped", async () => {
+  const world = createWorld();
+  world.put(TalosSessionStatus, "w", { connected: false });
+  world.expired = "w";
+  strictEqual(
+    (await gather(world, "w", RemovalStep.DRAIN)).check.refusal?.code,
+    "WaitingForDisruptionBudget",
+  );
+  strictEqual((await gather(world, "w", RemovalStep.NODE)).check.refusal, undefined);
+});
+
+Deno.test("only a session of the present boot proves that a machine is configured", async () => {
+  for (
+    const [session, expected] of [[{}, true], [{ connected: false }, false], [
+      { boot: "old" },
+      false,
+    ]] as const
+  ) {
+    const world = createWorld();
+    world.put(TalosSessionStatus, "w", session);
+    strictEqual((await gather(world, "w", RemovalStep.RESET)).isAuthenticated, expected);
+  }
+});
+
+Deno.test("before the bootstrap is confirmed, a removal knows only where etcd may run", async () => {
+  const world = createWorld();
+  world.put(ClusterBootstrapStatus, "c", { bootstrapped: false, etcdMachines: ["b"] });
+  const { etcd, starter, check } = await gather(world, "a", RemovalStep.ETCD);
+  deepStrictEqual([etcd, starter, check.refusal], [undefined, "b", undefined]);
 });

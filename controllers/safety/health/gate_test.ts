@@ -6,7 +6,7 @@ import type { NodeEvidence } from "../../../adapters/kubernetes/node_evidence.ts
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import type { MachineComponents, StaticPod } from "../../../talos/components.ts";
-import { evaluate, type Evidence } from "./checks.ts";
+import { evaluate, type Evidence, mayServeApi, regressions, servesApi } from "./checks.ts";
 import { advance, type Progress } from "./stabilization.ts";
 
 const VERSIONS = { "talos.dev/config-version": "2" };
@@ -160,4 +160,61 @@ Deno.test("a failed call is inconclusive, unless Talos reports the component as 
     const marks = evaluate(evidence(changes)).findings.map((each) => each.isInconclusive === true);
     deepStrictEqual([...new Set(marks)], [expected]);
   }
+});
+
+const talosIn = (stage: Stage): Changes => ({ live: create(MachineStatusSpecSchema, { stage }) });
+const member = (changes: object): Changes => ({
+  etcd: { memberId: 1n, leader: 1n, isLearner: false, errors: [], ...changes },
+});
+
+Deno.test("each fault fails its own checks, and no others", () => {
+  const cases: readonly (readonly [Changes, string, RegExp])[] = [
+    [talosIn(Stage.MACHINE_STAGE_MAINTENANCE), "talos-api", /not running its configuration/],
+    [talosIn(Stage.MACHINE_STAGE_BOOTING), "talos", /is booting/],
+    [talosIn(Stage.MACHINE_STAGE_RUNNING), "talos", /is not ready/],
+    [{ components: { kubeletSpec: undefined } }, "kubelet", /has no configuration/],
+    [NO_KUBELET, "kubelet node-lease", /no heartbeats/],
+    [{ node: { ready: "" } }, "node node-lease", /is not registered/],
+    [{ node: { ready: "Unknown" } }, "node node-lease", /no heartbeats/],
+    [{ node: { renewTime: "" } }, "node-lease", /no heartbeats/],
+    [{ node: "timeout" }, "kube-apiserver? node? node-lease?", /unknown: timeout/],
+    [pod({ status: { isReady: false, reason: "" } }), "kube-apiserver", /is not ready$/],
+    [mirror({ isReady: false }), "kube-apiserver", /is not ready$/],
+    [member({ leader: 0n }), "etcd", /no leader/],
+    [member({ isLearner: true }), "etcd", /learner/],
+    [member({ errors: ["NOSPACE"] }), "etcd", /NOSPACE/],
+    [{ etcd: undefined }, "", /^$/],
+  ];
+  for (const [changes, checks, message] of cases) {
+    const { findings } = evaluate(evidence(changes));
+    strictEqual(
+      findings.map(({ check, isInconclusive }) => isInconclusive ? `${check}?` : check).join(" "),
+      checks,
+    );
+    match(findings.at(-1)?.message ?? "", message);
+  }
+});
+
+Deno.test("a failed call leaves open whether a reachable control plane serves the API", () => {
+  const readyz = { isReady: false, reason: "timeout" };
+  const failedCall = { ...evidence({}), components: "timeout" };
+  const cases = [
+    [evidence({}), true, true],
+    [failedCall, false, true],
+    [evidence({ readyz: { ...readyz, isUnanswered: true } }), false, true],
+    [evidence({ readyz, etcd: "timeout" }), false, false],
+    [evidence({ live: undefined }), false, false],
+  ] as const;
+  for (const [each, ...expected] of cases) {
+    const { findings } = evaluate(each);
+    deepStrictEqual([servesApi(findings), mayServeApi(findings)], expected);
+  }
+  match(
+    regressions(evaluate(failedCall).findings, ["talos-api"])[0]?.message ?? "",
+    /failed: timeout/,
+  );
+});
+
+Deno.test("a node lease that was stale before the change need not be renewed", () => {
+  strictEqual(outcome(() => ({ node: { renewTime: "" } }), ["node-lease"]), 60);
 });

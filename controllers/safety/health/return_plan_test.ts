@@ -147,3 +147,33 @@ Deno.test("planReturn() reports a crash loop at once, from its start, and keeps 
   strictEqual(returned(UNREADY, { failure: failureOf("old") }).waiting?.code, "HealthGatePending");
   strictEqual(returned(WELL, { failure: failureOf("new") }).changes.returnedSlot, 7n);
 });
+
+Deno.test("planReturn() ends the gate of a skipped machine once it is ready and unlocked", () => {
+  const gateOf = (...input: Parameters<typeof returned>) => returned(...input).changes.gate;
+  for (const gate of [GateState.NONE, GateState.SKIPPED, GateState.LOST]) {
+    deepStrictEqual(gateOf(WELL, { gate, verdict: FAILING }), GateState.NONE);
+  }
+  deepStrictEqual(
+    gateOf(WELL, { gate: GateState.LOST, verdict: FAILING, slotState: LOCKED }),
+    GateState.SKIPPED,
+  );
+});
+
+Deno.test("planReturn() keeps the slot of an unreachable machine, whatever else it knows", () => {
+  const late = { verdict: PASSED, awaitsUpgrade: true, gate: GateState.LOST };
+  const { changes, message, waiting } = returned(undefined, late);
+  deepStrictEqual([changes.gate, waiting?.code], [GateState.LOST, "HealthGateFailed"]);
+  match(message, /unreachable/);
+});
+
+Deno.test("planReturn() gives a machine that reboots or is unreachable more time", () => {
+  const cases = [[UNREADY, "", "Failed"], [UNREADY, "boot-1", "Pending"], [
+    undefined,
+    "",
+    "Pending",
+  ]] as const;
+  for (const [live, preRebootBootId, state] of cases) {
+    const { waiting } = returned(live, { preRebootBootId, afterMs: 6 * MINUTE_MS });
+    deepStrictEqual(waiting?.code, `HealthGate${state}`);
+  }
+});

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
+import { JOINING_MS, PROOF_MS } from "../disruption/timers.ts";
+import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
+import { memberHex, surveyEtcd } from "./survey.ts";
+import { fakeEtcd, fakeTarget } from "./testing.ts";
+
+const ZERO = timestampFromMs(0);
+const DUE = { nowMs: PROOF_MS.unknown };
+
+/** Audits the members `a`, `b` and a third one, which has had no machine since time 0. */
+async function audit(
+  third: string,
+  joining: Partial<AuditedMachine> = {},
+  facts: Partial<AuditFacts> = {},
+  owner = {},
+) {
+  const usual = { sinceMs: 0, isConnected: true, nodename: "", addresses: [] };
+  return planAudit({
+    machines: [
+      { ...usual, id: "a", memberId: 1n },
+      { ...usual, id: "b", memberId: 2n },
+      { ...usual, id: "new", memberId: 0n, addresses: ["10.0.0.9"], ...joining },
+    ],
+    survey: await surveyEtcd(
+      fakeEtcd(`a b ${third}`),
+      [..."ab"].map(fakeTarget),
+      new AbortController().signal,
+    ),
+    current: fakeResource(EtcdRoster, "c", {
+      members: [{ id: memberHex(3n), straySince: ZERO, ...owner }],
+    }),
+    lock: undefined,
+    nowMs: 0,
+    ...facts,
+  });
+}
+
+Deno.test("a new learner is not reported while a connected machine is joining", async () => {
+  const reported = async (...input: Parameters<typeof audit>) =>
+    (await audit(...input)).waiting?.message ?? "nothing";
+  strictEqual(await reported("c+"), "nothing");
+  match(await reported("c"), /member \d+ "c"/);
+  match(await reported("c+", { isConnected: false }), /learner \d+ "c"/);
+  match(await reported("c+", { memberId: 9n }), /learner/);
+  match(await reported("c+", {}, { nowMs: JOINING_MS }), /learner/);
+});
+
+Deno.test("a member is removed only if no present machine may own it", async () => {
+  const owner = { machine: "new", machineSince: ZERO };
+  const cases = [
+    ["c", {}, {}, 3n],
+    ["c", {}, owner, undefined],
+    ["c", { sinceMs: 1 }, owner, 3n],
+    ["c+", { nodename: "c" }, {}, 3n],
+    ["c+", { nodename: "c", isConnected: false }, {}, undefined],
+  ] as const;
+  for (const [third, machine, entry, expected] of cases) {
+    strictEqual((await audit(third, machine, DUE, entry)).action?.id, expected);
+  }
+});
+
+Deno.test("the audit repeats sooner while a member is a learner or has no machine", async () => {
+  const { retryAfterMs: usualMs = 0 } = await audit("c", { memberId: 3n });
+  for (const third of ["c", "c+"]) ok(((await audit(third)).retryAfterMs ?? Infinity) < usualMs);
+});
+
+Deno.test("an unreachable etcd starts the proof again", async () => {
+  const { action, spec } = await audit("c", {}, { ...DUE, survey: "No answer" });
+  deepStrictEqual([action, spec.error, spec.members?.length], [undefined, "No answer", 3]);
+  ok(spec.members?.every(({ straySince }) => straySince === undefined));
+});
