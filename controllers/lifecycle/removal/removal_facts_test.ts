@@ -17,6 +17,7 @@ import {
 } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 
 /** Reads the facts of a removal that is at this step, in a cluster that the machine joined at `joinedMs`. */
@@ -100,4 +101,25 @@ Deno.test("before the bootstrap is confirmed, a removal knows only where etcd ma
   world.put(ClusterBootstrapStatus, "c", { bootstrapped: false, etcdMachines: ["b"] });
   const { etcd, starter, check } = await gather(world, "a", RemovalStep.ETCD);
   deepStrictEqual([etcd, starter, check.refusal], [undefined, "b", undefined]);
+});
+
+Deno.test("etcd and the Nodes are given up only when every control plane leaves for good", async () => {
+  const world = createWorld();
+  const kept = async (id: string, step = RemovalStep.RESET) => {
+    const { etcd, node } = await gather(world, id, step);
+    return [etcd && "etcd", node && "node"].filter(Boolean).join();
+  };
+  const removeAll = (annotations = {}) => {
+    for (const id of "abcwx") {
+      world.put(MachineSetNode, id, {}, annotations);
+      world.edit(MachineSetNode, id, { phase: "tearingDown" });
+    }
+  };
+  removeAll();
+  strictEqual(await kept("a", RemovalStep.ETCD), "etcd,node");
+  removeAll({ [ANNOTATION_MAY_DRAIN]: "" });
+  deepStrictEqual([await kept("a", RemovalStep.ETCD), await kept("w")], ["node", "node"]);
+  deepStrictEqual([await kept("a"), await kept("a", RemovalStep.NODE)], ["", ""]);
+  world.put(MachineSet, "s", { machineAllocation: { name: "class", machineCount: 1 } });
+  strictEqual(await kept("a"), "etcd,node");
 });

@@ -25,7 +25,6 @@ import { redactedText } from "../../config/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import { keyOf, openChanges } from "./deferred.ts";
 import { planVerification, Rank, type VerificationFacts } from "./verification_plan.ts";
-import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
 
 const BASE =
   'version: v1alpha1\nmachine: {type: worker}\ncluster: {controlPlane: {endpoint: "https://a.example"}}\n';
@@ -274,25 +273,4 @@ Deno.test("a machine that does not get healthy tries a container, if its kubelet
     [],
     [],
   ]);
-});
-
-Deno.test("etcd and the Nodes are given up only when every control plane leaves for good", async () => {
-  const world = createWorld();
-  const kept = async (id: string, step = RemovalStep.RESET) => {
-    const { etcd, node } = await gather(world, id, step);
-    return [etcd && "etcd", node && "node"].filter(Boolean).join();
-  };
-  const removeAll = (annotations = {}) => {
-    for (const id of "abcwx") {
-      world.put(MachineSetNode, id, {}, annotations);
-      world.edit(MachineSetNode, id, { phase: "tearingDown" });
-    }
-  };
-  removeAll();
-  strictEqual(await kept("a", RemovalStep.ETCD), "etcd,node");
-  removeAll({ [ANNOTATION_MAY_DRAIN]: "" });
-  deepStrictEqual([await kept("a", RemovalStep.ETCD), await kept("w")], ["node", "node"]);
-  deepStrictEqual([await kept("a"), await kept("a", RemovalStep.NODE)], ["", ""]);
-  world.put(MachineSet, "s", { machineAllocation: { name: "class", machineCount: 1 } });
-  strictEqual(await kept("a"), "etcd,node");
 });
