@@ -17,7 +17,9 @@ async function checkExtras(server: ServerProcess, extra: URL, release: string): 
   // The repository and the receivers do not exist here, so their statuses differ.
   const settingsOf = (text: string) =>
     text.replace(/^ {2}(status|message|queued|failed|error):.*\n( {3}.*\n)*/gm, "");
-  for (const topic of ["secret", "source", "notification"]) {
+  // The recording of 0.4.0 has no other listings, and no staged upgrades.
+  const isBrief = release === "e11197b1";
+  for (const topic of isBrief ? ["secret"] : ["secret", "source", "notification"]) {
     const [, listed] = await ctl(server, topic, "list", "-o", "yaml");
     // Since 0.2.0, the credentials of targets and sources have become secrets.
     const isMigrated = release === "23b901b7";
@@ -32,6 +34,7 @@ async function checkExtras(server: ServerProcess, extra: URL, release: string): 
   }
   const [, key] = await ctl(server, "disk", "recovery-key", "fleet");
   ok(key.includes((await read("fleet-recovery.key")).trim()));
+  if (isBrief) return;
   match(
     (await ctl(server, "fleet", "list"))[1],
     /^(?=[^]*upgrade-1 .*completed)[^]*upgrade-2 .*paused/,
