@@ -17,6 +17,6 @@ state:
 imageFactory:
   baseUrl: https://factory.talos.dev
   # Clusters may use these versions, with every compatible Talos release of the factory.
-  kubernetesVersions: ["1.34.1", "1.35.0", "1.36.3"]
+  kubernetesVersions: ["1.34.1", "1.35.0"]
 etcdBackup:
   folder: /var/lib/batuta/backups

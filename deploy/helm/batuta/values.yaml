@@ -28,7 +28,7 @@ config:
   defaults: auto
   imageFactory:
     baseUrl: https://factory.talos.dev
-    kubernetesVersions: ["1.34.1", "1.35.0", "1.36.3"]
+    kubernetesVersions: ["1.34.1", "1.35.0"]
 
 # More than one needs tls.existingSecret and an external etcd in config.state.
 replicas: 1
