@@ -6,6 +6,7 @@ import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import {
   helpOf,
   isPlainSetting,
+  type PlainSetting,
   readTypedValue,
   settingsIn,
 } from "../../resources/cluster/setting_fields.ts";
@@ -27,6 +28,11 @@ export function addSettingOptions<C extends CommandUnknownOpts>(
   return command;
 }
 
+/** The text that the parsed options have for a setting. */
+export function optionValueOf({ flag }: PlainSetting, options: object): string | undefined {
+  return Reflect.get(options, new Option(flag).attributeName());
+}
+
 /** The annotations of a Cluster with the plain settings among the parsed options. */
 export function withSettingOptions(
   before: Readonly<Record<string, string>>,
@@ -34,8 +40,8 @@ export function withSettingOptions(
 ): Record<string, string> {
   const annotations = { ...before };
   for (const setting of Object.values<Setting>(SETTINGS).filter(isPlainSetting)) {
-    const typed: unknown = Reflect.get(options, new Option(setting.flag).attributeName());
-    if (typeof typed !== "string") continue;
+    const typed = optionValueOf(setting, options);
+    if (typed === undefined) continue;
     const value = readTypedValue(setting, typed);
     if (value === undefined) delete annotations[setting.key];
     else annotations[setting.key] = value;

@@ -105,6 +105,12 @@ Deno.test(
       );
       strictEqual(await omnictl("diff"), "");
     });
+    await t.step("an image option names its reboots, and cannot be limited to a set", async () => {
+      const line = "cluster set one --kernel-args quiet --dry-run";
+      match(await run(line), /reboot/i);
+      const [, refusal] = await ctl(server, ...`${line} --set workers --node-label a=b`.split(" "));
+      match(refusal, /--set applies only/);
+    });
     await t.step("ctl removes settings without an acknowledgement", async () => {
       await run("cluster set one --drain none --max-unavailable 2 --auto-revert 1m");
       match(await run("cluster show one"), /^Auto-revert: +1m$/m);

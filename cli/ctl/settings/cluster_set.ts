@@ -6,6 +6,7 @@ import { ctl } from "../../../lib/base/shell.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import { isPlainSetting, settingsIn } from "../../../resources/cluster/setting_fields.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
@@ -14,6 +15,7 @@ import { getCluster, readCluster } from "../cluster/list.ts";
 import { findSet, listSets, type SetResource } from "../cluster/sets.ts";
 import { withState } from "../connect.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
+import { optionValueOf } from "../setting_options.ts";
 import { isNone } from "./addresses.ts";
 import { clusterChanges, maintenanceChanges, type PolicyOptions } from "./cluster_policy.ts";
 import { cniChanges, type CniChoice, readCni } from "./cni.ts";
@@ -73,7 +75,14 @@ function nextSteps(id: string, cni: CniChoice | undefined, options: Options): st
 /** Writes all settings in one plan. */
 export async function runClusterSet(name: string, options: Options): Promise<void> {
   const { nodeLabel, nodeTaint, extension } = options;
-  if (options.set !== undefined && (nodeLabel ?? nodeTaint ?? extension) === undefined) {
+  // An image setting next to --set would reboot the machines of all other sets too.
+  const changesImages = settingsIn("Images").filter(isPlainSetting).some((setting) =>
+    optionValueOf(setting, options) !== undefined
+  );
+  if (
+    options.set !== undefined &&
+    (changesImages || (nodeLabel ?? nodeTaint ?? extension) === undefined)
+  ) {
     throw usageError("--set applies only to --node-label, --node-taint and --extension");
   }
   if (options.interface !== undefined && options.vip === undefined) {
