@@ -12,8 +12,16 @@
  */
 
 import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
-import { parseDuration } from "../../lib/lang/duration.ts";
+import {
+  BOOLEAN,
+  duration,
+  isEndpointUrl,
+  isSelector,
+  listOf,
+  msUpToDay,
+  oneOf,
+  unlessEmpty,
+} from "./setting_syntax.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
 
@@ -56,55 +64,6 @@ export interface Setting {
   /** Gives the value, also of an absent annotation. Without it, the value is the text. */
   readonly read?: (text?: string) => unknown;
 }
-
-function duration(fallback: string, syntax: string, maxDays = Infinity) {
-  const msOf = (text: string): number => (parseDuration(text) ?? -1) * 1000;
-  const isValid = (text: string) => msOf(text) >= 0 && msOf(text) <= maxDays * 86_400_000;
-  const read = (text = fallback) => msOf(isValid(text) ? text : fallback);
-  return { fallback, read, syntax: [syntax, isValid] } as const;
-}
-
-function msUpToDay(text?: string): number | undefined {
-  const seconds = text ? parseDuration(text) ?? -1 : -1;
-  return seconds >= 0 && seconds <= 86_400 ? seconds * 1000 : undefined;
-}
-
-function listOf(text = ""): readonly string[] {
-  return text.match(/[^\s,]+/g) ?? [];
-}
-
-function unlessEmpty(text = ""): string | undefined {
-  return text.trim() === "" ? undefined : text;
-}
-
-/** Whether a text is an HTTPS URL without credentials, a query or a fragment. */
-export function isEndpointUrl(text: string): boolean {
-  return /^https:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::[1-9]\d*)?(?:\/[\w.~%/:-]*)?$/i.test(text) &&
-    text.length <= 512 && URL.canParse(text);
-}
-
-function oneOf<const T extends readonly string[]>(...words: T) {
-  const read = (text?: string) => words.find((word): word is T[number] => word === text);
-  const syntax = `one of ${words.map((word) => `"${word}"`).join(", ")}`;
-  return {
-    read,
-    choices: words,
-    syntax: [syntax, (text: string) => read(text) !== undefined],
-  } as const;
-}
-
-function isSelector(text: string): boolean {
-  try {
-    return text.length <= 1_024 && parseSelector(text).terms.length > 0;
-  } catch {
-    return false;
-  }
-}
-
-const BOOLEAN = {
-  choices: ["true", "false"],
-  syntax: ['"true" or "false"', (text: string) => text === "true" || text === "false"],
-} as const;
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 

@@ -31,7 +31,8 @@ import {
   ImportedClusterSecret,
 } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterImportStatus, ClusterMove } from "../../../resources/cluster/handover.ts";
-import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
+import { isEndpointUrl } from "../../../resources/cluster/setting_syntax.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
