@@ -115,7 +115,7 @@ export type ScaleOperation = Message<"batuta.ScaleOperation"> & {
   selector: string;
 
   /**
-   * UUIDs of free machines to add, and of members to remove and wipe.
+   * UUIDs or host names of free machines to add, and UUIDs of members to remove and wipe.
    *
    * @generated from field: repeated string add = 6;
    */

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disk.proto.
  */
 export const file_batuta_disk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhInkKC0Rpc2tDb250ZW50EiYKBGtpbmQYASABKA4yGC5iYXR1dGEuRGlza0NvbnRlbnQuS2luZBIPCgdzdW1tYXJ5GAIgASgJIjEKBEtpbmQSCAoEREFUQRAAEgkKBUVNUFRZEAESFAoQT1BFUkFUSU5HX1NZU1RFTRACInoKC0luc3RhbGxEaXNrEgoKAmlkGAEgASgJEgwKBHBhdGgYAiABKAkSDQoFbW9kZWwYAyABKAkSDAoEc2l6ZRgEIAEoBBIOCgZzZXJpYWwYBSABKAkSJAoHY29udGVudBgGIAEoCzITLmJhdHV0YS5EaXNrQ29udGVudCJ4ChFJbnN0YWxsRGlza0Nob2ljZRIhCgRkaXNrGAEgASgLMhMuYmF0dXRhLkluc3RhbGxEaXNrEhUKDWlucHV0c19zaGEyNTYYAiABKAkSFAoMaXNfb25seV9kaXNrGAMgASgIEhMKC2hhc19jaGFuZ2VkGAQgASgIYgZwcm90bzM");
+  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhInkKC0Rpc2tDb250ZW50EiYKBGtpbmQYASABKA4yGC5iYXR1dGEuRGlza0NvbnRlbnQuS2luZBIPCgdzdW1tYXJ5GAIgASgJIjEKBEtpbmQSCAoEREFUQRAAEgkKBUVNUFRZEAESFAoQT1BFUkFUSU5HX1NZU1RFTRACInoKC0luc3RhbGxEaXNrEgoKAmlkGAEgASgJEgwKBHBhdGgYAiABKAkSDQoFbW9kZWwYAyABKAkSDAoEc2l6ZRgEIAEoBBIOCgZzZXJpYWwYBSABKAkSJAoHY29udGVudBgGIAEoCzITLmJhdHV0YS5EaXNrQ29udGVudCJ4ChFJbnN0YWxsRGlza0Nob2ljZRIhCgRkaXNrGAEgASgLMhMuYmF0dXRhLkluc3RhbGxEaXNrEhUKDWlucHV0c19zaGEyNTYYAiABKAkSFAoMaXNfb25seV9kaXNrGAMgASgIEhMKC2hhc19jaGFuZ2VkGAQgASgIIjkKDFBpbm5lZFZvbHVtZRIMCgRuYW1lGAEgASgJEg0KBWNsYWltGAIgASgJEgwKBG5vZGUYAyABKAkiUgoXQ2x1c3RlclZvbHVtZVN0YXR1c1NwZWMSJQoHdm9sdW1lcxgBIAMoCzIULmJhdHV0YS5QaW5uZWRWb2x1bWUSEAoIaXNfa25vd24YAiABKAhiBnByb3RvMw");
 
 /**
  * The signatures and partitions that Talos has found on a disk.
@@ -165,4 +165,61 @@ export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
  */
 export const InstallDiskChoiceSchema: GenMessage<InstallDiskChoice> = /*@__PURE__*/
   messageDesc(file_batuta_disk, 2);
+
+/**
+ * A PersistentVolume whose node affinity allows only one node.
+ *
+ * @generated from message batuta.PinnedVolume
+ */
+export type PinnedVolume = Message<"batuta.PinnedVolume"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The claim as NAMESPACE/NAME; empty if there is none.
+   *
+   * @generated from field: string claim = 2;
+   */
+  claim: string;
+
+  /**
+   * @generated from field: string node = 3;
+   */
+  node: string;
+};
+
+/**
+ * Describes the message batuta.PinnedVolume.
+ * Use `create(PinnedVolumeSchema)` to create a new message.
+ */
+export const PinnedVolumeSchema: GenMessage<PinnedVolume> = /*@__PURE__*/
+  messageDesc(file_batuta_disk, 3);
+
+/**
+ * The pinned PersistentVolumes of a cluster, when Kubernetes last answered.
+ *
+ * @generated from message batuta.ClusterVolumeStatusSpec
+ */
+export type ClusterVolumeStatusSpec = Message<"batuta.ClusterVolumeStatusSpec"> & {
+  /**
+   * @generated from field: repeated batuta.PinnedVolume volumes = 1;
+   */
+  volumes: PinnedVolume[];
+
+  /**
+   * False if Kubernetes has never answered, or has too many such volumes.
+   *
+   * @generated from field: bool is_known = 2;
+   */
+  isKnown: boolean;
+};
+
+/**
+ * Describes the message batuta.ClusterVolumeStatusSpec.
+ * Use `create(ClusterVolumeStatusSpecSchema)` to create a new message.
+ */
+export const ClusterVolumeStatusSpecSchema: GenMessage<ClusterVolumeStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_disk, 4);
 
