@@ -10,6 +10,9 @@ import { talosOf } from "../talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { whyCannotInstall } from "../machine/can_install.ts";
 import type { MachineStatus } from "../machine/machine.ts";
+import { namesOfMachine, plainName } from "../machine/machine_names.ts";
+import { parseMachineId } from "../../lib/base/ids.ts";
+import { findNearest } from "../../lib/base/nearest.ts";
 
 type Status = Resource<typeof MachineStatus>;
 type Offer = Resource<typeof OfferedTalosVersion>;
@@ -85,6 +88,26 @@ export function pickFree(
       (selector === undefined ? "no machine has joined" : `no machine matches "${selector}"`)
     }); see "batuta ctl machine list"`,
   );
+}
+
+/** Replaces host names and addresses by UUIDs, for a client that may not list the free machines. */
+export function findByName({ machines }: Inventory, words: readonly string[]): string[] {
+  const byName = Map.groupBy(
+    machines.flatMap(({ metadata: { id }, spec }) =>
+      [...new Set([id, ...namesOfMachine(spec)])].map((name) => ({ name, id }))
+    ),
+    ({ name }) => name,
+  );
+  return words.map((word) => {
+    if (parseMachineId(word) !== undefined) return word;
+    const ids = byName.get(plainName(word))?.map(({ id }) => id) ?? [];
+    if (ids.length === 1) return ids.join();
+    const nearest = findNearest(word, machines.map(({ spec }) => spec.network?.hostname ?? ""));
+    const reason = ids.length > 1
+      ? `several machines have this name; use one of these UUIDs: ${ids.join(", ")}`
+      : `no machine has this name${nearest ? `; did you mean "${nearest}"?` : ""}`;
+    throw new CodedError("notFound", `Cannot find machine "${word}": ${reason}`);
+  });
 }
 
 /** Refuses named machines that are in a cluster, or that are named twice. */

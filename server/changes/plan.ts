@@ -39,14 +39,15 @@ export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
 
 function hostnamesOf(
   { context, versions }: Trial,
-  { actions, effects, risks }: PreviewReply,
+  { actions, effects, risks, installDisks }: PreviewReply,
 ): Record<string, string> {
   const ids = new Set([
     ...versions.flatMap(({ ref }) => ref && parseMachineId(ref.id) === ref.id ? ref.id : []),
     ...[...actions, ...effects, ...risks].flatMap(({ machines }) => machines),
   ]);
   return Object.fromEntries([...ids].flatMap((id) => {
-    const status = context.filteredView.look(refOf(MachineStatus, id));
+    const ref = refOf(MachineStatus, id);
+    const status = id in installDisks && context.before.peek(ref) || context.filteredView.look(ref);
     const name = typeof status !== "string" &&
       status.decode(MachineStatus.schema).network?.hostname;
     return name ? [[id, name]] : [];

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster scale` and `batuta ctl machine move`. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan, ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
@@ -76,7 +76,10 @@ export async function runClusterScale(word: string, options: ScaleOptions): Prom
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const machines = {
-      add: await resolveMachines(state, add),
+      // An Operator of one cluster cannot list free machines, so the server resolves their names.
+      add: await resolveMachines(state, add).catch((error) =>
+        codeOf(error) === "notFound" ? [...add] : Promise.reject(error)
+      ),
       remove: await resolveMachines(state, remove),
     };
     const request = { cluster, set, selector, ...sizes, ...machines };

@@ -37,6 +37,9 @@ import { expandRevert } from "./revert.ts";
 import { planScaling } from "./scale.ts";
 import { readClusterFacts, readInventory } from "./scale_facts.ts";
 import { expandUpgrade } from "./upgrade.ts";
+import { satisfies } from "../../../resources/auth/roles.ts";
+import { findByName } from "../../../resources/templates/free_machines.ts";
+import { parseMachineId } from "../../../lib/base/ids.ts";
 
 /** The dependencies of the operations. */
 export interface RunOptions extends HistorySources {
@@ -89,9 +92,13 @@ async function expand(
       (id, version) => preCheck(id, version, requester.signal),
     );
   }
+  const { role } = authorizer.permissionsOn(authorizer.principalOf(caller), cluster.metadata.id);
+  const inventory = () => readInventory(state, view, satisfies(role, "Operator"));
+  const words = operation.value.add;
+  const add = words.every(parseMachineId) ? words : findByName(await inventory(), words);
   const facts = readClusterFacts(state, cluster, clock.nowMs());
   return {
-    changes: await planScaling(facts, operation.value, () => readInventory(state, view)),
+    changes: await planScaling(facts, { ...operation.value, add }, inventory),
     // Nobody reads the autoscaler's plan. The controllers still hold a machine that has a risk.
     isForced: operation.value.autoscaleBy !== undefined,
   };

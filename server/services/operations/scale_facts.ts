@@ -6,7 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
 import { type SetMember, setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
-import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -53,9 +53,16 @@ export function readClusterFacts(
   };
 }
 
-/** Reads the machines of the caller's `view`. */
-export async function readInventory(state: StateView, view: StateView): Promise<Inventory> {
-  const machines = [...await readerOf(view).list(MachineStatus)];
+/** Reads the machines of the caller's `view`, and those in no cluster if the caller may take them. */
+export async function readInventory(
+  state: StateView,
+  view: StateView,
+  mayTake: boolean,
+): Promise<Inventory> {
+  const machines = (await readerOf(state).list(MachineStatus)).filter(({ metadata, spec }) =>
+    view.peek(metadata) !== undefined ||
+    mayTake && spec.cluster === "" && state.peek(refOf(MachineSetNode, metadata.id)) === undefined
+  );
   const unavailable = new Map<string, string>();
   for (const machine of machines) {
     unavailable.set(machine.metadata.id, await whyNotFree(machine, {}, readerOf(state)) ?? "");
