@@ -164,6 +164,7 @@ import { configVerificationController } from "./safety/verification/config_verif
 import { clusterProbeStatusController } from "./safety/verification/probe_status.ts";
 import { rebootVerificationController } from "./safety/verification/reboot_verification.ts";
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
+import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
 
 /** The external dependencies of the controllers. */
 export interface Adapters
@@ -204,6 +205,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
     kubernetesSessionController(adapters),
     kubernetesStatusController(adapters),
     kubernetesNodesController(),
+    clusterVolumeStatusController(adapters),
     nodeAuditController(adapters),
     nodeMetadataController(adapters),
     affiliatesController(adapters),

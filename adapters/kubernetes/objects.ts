@@ -124,6 +124,17 @@ export function matchesSelector(selector: Tree, labels: Readonly<Record<string, 
     });
 }
 
+/** The terms of a PersistentVolume's node affinity, of which a node must match one. */
+export function affinityTermsOf(volume: Tree | undefined): readonly Tree[] {
+  return asTrees(valueAt(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"));
+}
+
+/** Whether a node matches a node selector term. */
+export function matchesNodeTerm(term: Tree, { name, labels }: KubernetesNode): boolean {
+  return matchesSelector(term, labels) &&
+    matchesSelector({ matchExpressions: term.matchFields }, { "metadata.name": name });
+}
+
 /** Reads a node. */
 export function readNode(object: Tree): KubernetesNode {
   const metadata = asTree(object.metadata);

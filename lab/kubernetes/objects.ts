@@ -26,7 +26,7 @@ const RBAC = "rbac.authorization.k8s.io";
 
 /** The supported kinds, by API path. */
 const KINDS: Readonly<Record<string, readonly string[]>> = {
-  "/api/v1": ["ConfigMap", "Namespace", "Secret", "Service", "ServiceAccount"],
+  "/api/v1": ["ConfigMap", "Namespace", "PersistentVolume", "Secret", "Service", "ServiceAccount"],
   "/apis/apps/v1": ["DaemonSet", "Deployment"],
   "/apis/discovery.k8s.io/v1": ["EndpointSlice"],
   [`/apis/${RBAC}/v1`]: ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"],
@@ -37,6 +37,7 @@ const SHORT_NAMES: Readonly<Record<string, readonly string[]>> = {
   DaemonSet: ["ds"],
   Deployment: ["deploy"],
   Namespace: ["ns"],
+  PersistentVolume: ["pv"],
   Service: ["svc"],
   ServiceAccount: ["sa"],
 };
@@ -57,7 +58,7 @@ export function resourcesOf(base: string) {
     name: `${kind.toLowerCase()}s`,
     singularName: kind.toLowerCase(),
     shortNames: SHORT_NAMES[kind],
-    namespaced: !/^(?:Cluster|Namespace)/.test(kind),
+    namespaced: !/^(?:Cluster|Namespace|PersistentVolume)/.test(kind),
     verbs: ["delete", "get", "list", "patch", "watch"],
   }));
 }

@@ -83,7 +83,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     FirewallBlocksServer AddressNotUnique ExtensionConfigRemoved VolumeRemoved
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
-    FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
+    FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing

@@ -3,11 +3,13 @@
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { MachineVolumeStatus } from "./machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk.ts";
+import { ClusterVolumeStatus } from "./cluster_volume_status.ts";
 
 /** The resource types of the risk check. */
 export const RISK_TYPES: readonly ResourceType[] = [
   RiskAcknowledgement,
   ClusterRiskStatus,
+  ClusterVolumeStatus,
   RiskPolicy,
   MachineVolumeStatus,
 ];

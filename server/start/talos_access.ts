@@ -20,6 +20,8 @@ import { createMachineConnections } from "../proxy/talos/connections.ts";
 import { TalosProxy } from "../proxy/talos/proxy.ts";
 import type { ApiPort } from "./api_port.ts";
 import type { Context } from "./context.ts";
+import { createConfigs } from "../view/preview/configs.ts";
+import { configSources } from "./change_sets.ts";
 
 /** The handlers that the API port serves for access to Talos. */
 export interface TalosAccess extends Required<Pick<RpcServerOptions, "divert">> {
@@ -29,13 +31,14 @@ export interface TalosAccess extends Required<Pick<RpcServerOptions, "divert">> 
 
 /** Creates the proxy and the operations. No machine is dialed before the first call. */
 export function openTalosAccess(
-  { config, cleanup }: Context,
+  context: Context,
   { authorizer, url, caPem }: ApiPort,
   state: StateCore,
   { net, ...others }: Pick<OperationParts, "policy" | "talos" | "kubernetes"> & {
     readonly net: TunnelDialer;
   },
 ): TalosAccess {
+  const { config, cleanup } = context;
   const connections = createMachineConnections(state, net);
   cleanup.defer(() => connections.close());
   const proxy = new TalosProxy({
@@ -46,7 +49,10 @@ export function openTalosAccess(
   });
   const parts = { ...others, state, authorizer, proxy, connections, clock: systemClock };
   return {
-    operations: createOperationService(parts),
+    operations: createOperationService({
+      ...parts,
+      configs: createConfigs(configSources(context)),
+    }),
     // Machines and the server both serve the COSI State API; this metadata selects the machine's.
     divert: { key: "runtime", value: "Talos", services: proxy.services() },
     handlers: {

@@ -18,6 +18,7 @@ import { disksOf, gigabytesOf, rowOf } from "./list.ts";
 import { resolveMachine } from "./name.ts";
 import type { Server } from "../answers.ts";
 import { readMachineReasons } from "../problems.ts";
+import { describeContent } from "../../../resources/machine/disks.ts";
 
 /** The fields of `machine list`, and more. */
 async function describe({ state, channel }: Server, word: string) {
@@ -48,8 +49,18 @@ async function describe({ state, channel }: Server, word: string) {
     processors: (spec.hardware?.processors ?? []).map(({ description, coreCount }) => (
       { model: description, cores: coreCount }
     )),
-    blockDevices: disksOf(spec).map(({ linuxName, size, type, model, serial, systemDisk }) => (
-      { name: linuxName, sizeBytes: Number(size), type, model, serial, system: systemDisk }
+    blockDevices: disksOf(spec).map((
+      { linuxName, size, type, model, serial, systemDisk, content },
+    ) => (
+      {
+        name: linuxName,
+        sizeBytes: Number(size),
+        type,
+        model,
+        serial,
+        system: systemDisk,
+        content: systemDisk ? "system disk" : describeContent(content),
+      }
     )),
     addresses,
     gateways: defaultGateways,
@@ -79,8 +90,8 @@ function formatMachine(machine: Awaited<ReturnType<typeof describe>>): string {
     "Extensions": machine.extensions,
     "Processors": machine.processors.map(({ model, cores }) => listed(model, `${cores} cores`)),
     "Memory": machine.memoryBytes === 0 ? [] : [machine.memory],
-    "Disks": machine.blockDevices.map(({ name, sizeBytes, type, model, system }) =>
-      listed(name, gigabytesOf(sizeBytes), type, model, system && "system disk")
+    "Disks": machine.blockDevices.map(({ name, sizeBytes, type, model, content }) =>
+      listed(name, gigabytesOf(sizeBytes), type, model, content)
     ),
     "Addresses": machine.addresses,
     "Gateways": machine.gateways,

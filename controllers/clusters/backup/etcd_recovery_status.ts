@@ -55,6 +55,11 @@ import {
   survey,
 } from "./survey.ts";
 import { clear } from "../../safety/disruption/guards.ts";
+import {
+  describePinnedVolumes,
+  PINNED_VOLUME_INPUTS,
+  type VolumePort,
+} from "../../shared/pinned_volumes.ts";
 
 const INPUTS = {
   request: one(EtcdRecovery),
@@ -63,7 +68,10 @@ const INPUTS = {
   bootstrap: quiet(one(ClusterBootstrapStatus)),
   sessions: unread(many(TalosSessionStatus, LABEL_CLUSTER)),
   sources: MACHINE_SOURCES,
+  ...PINNED_VOLUME_INPUTS,
 };
+
+type RecoveryPorts = BackupPorts & { readonly kubernetes: VolumePort };
 
 const MAX_SAFETY_COPIES = 100;
 
@@ -76,7 +84,7 @@ interface Gathered extends RequestFacts {
 
 type RecoveryFacts = FactsOf<typeof INPUTS> & Gathered;
 
-export function etcdRecoveryStatusController(ports: BackupPorts): Controller {
+export function etcdRecoveryStatusController(ports: RecoveryPorts): Controller {
   return defineController({
     name: "backup.EtcdRecoveryStatusController",
     primary: Cluster,
@@ -90,7 +98,7 @@ export function etcdRecoveryStatusController(ports: BackupPorts): Controller {
 }
 
 async function gather(
-  ports: BackupPorts,
+  ports: RecoveryPorts,
   cluster: string,
   reader: ReaderOf<typeof INPUTS>,
   options: GatherOptions<typeof INPUTS>,
@@ -116,6 +124,8 @@ async function gather(
   const stored = asked &&
     await tryStore(asked).catch((error) => ({ storeError: formatError(error) }));
   const machines = await listMachines(cluster, "controlPlanes", reader);
+  const volumes = asked &&
+    await describePinnedVolumes(ports.kubernetes, cluster, machines.map(({ id }) => id), reader);
   const isUnderWay = current !== undefined && current.spec.phase < Phase.DONE;
   const off = (current?.spec.without ?? [])
     .filter((id) => current?.spec.phase === Phase.SAVING || stale.includes(id));
@@ -133,7 +143,14 @@ async function gather(
   const workers = current?.spec.phase === Phase.RESTORING
     ? await listMachines(cluster, "workers", reader)
     : [];
-  return { ...known, ...stored, seen: [...after, ...before], workers, nowMs: ports.clock.nowMs() };
+  return {
+    ...known,
+    ...stored,
+    volumes,
+    seen: [...after, ...before],
+    workers,
+    nowMs: ports.clock.nowMs(),
+  };
 }
 
 function planEtcdRecoveryStatus(

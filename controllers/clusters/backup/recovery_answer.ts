@@ -23,6 +23,8 @@ export interface RequestFacts {
   readonly stale: readonly string[];
   /** The header of the requested backup, after verification. */
   readonly header?: BackupHeader | undefined;
+  /** The warnings about pinned PersistentVolumes, by control plane. */
+  readonly volumes?: ReadonlyMap<string, string> | undefined;
   /** The error from verifying the backup or from checking the backup location. */
   readonly storeError?: string | undefined;
 }
@@ -96,7 +98,7 @@ function findProblems(
 function listSteps(
   { spec }: Resource<typeof Cluster>,
   { snapshot }: EtcdRecoverySpec,
-  { seen, header }: RequestFacts,
+  { seen, header, volumes }: RequestFacts,
   source: string,
 ): string[] {
   const away = seen.filter(({ state }) => state === "away");
@@ -106,7 +108,9 @@ function listSteps(
     source !== "" && `save the current etcd data of ${source} as a backup, and verify it`,
     wiped.length > 0 &&
     `wipe the volume of etcd (EPHEMERAL, unless it has its own) and reboot: ${idsOf(wiped)}; ` +
-      "their pods stop without a drain, and so does DNS if CoreDNS runs only there",
+      "their pods stop without a drain, and so does DNS if CoreDNS runs only there; " +
+      "EPHEMERAL is /var, which also holds local volumes and Longhorn's replicas",
+    ...new Set([...wiped, ...away].map(({ id }) => volumes?.get(id))),
     header === undefined
       ? "start etcd from that backup; writes that this member had not received are lost"
       : `start etcd from ${snapshot} (verified); all data written after ` +

@@ -77,3 +77,9 @@ Deno.test("answerRequest() refuses requests that could lose data", () => {
     deepStrictEqual(answer.steps, []);
   }
 });
+
+Deno.test("answerRequest() names the pinned volumes of the control planes that it wipes", () => {
+  const volumes = new Map([..."abc"].map((id) => [id, `pv-${id}`]));
+  const { steps } = ask([5, "empty", "away"], { without: ["c"] }, { volumes }).answer;
+  deepStrictEqual(steps.filter((step) => step.startsWith("pv-")), ["pv-a", "pv-c"]);
+});

@@ -4,10 +4,10 @@
 
 import { listedNames } from "../../../lib/base/words.ts";
 import {
+  affinityTermsOf,
   asText,
-  asTrees,
   hasCondition,
-  matchesSelector,
+  matchesNodeTerm,
   readLabels,
   readNode,
   type Tree,
@@ -102,14 +102,9 @@ async function listLocalClaims(
     const volume = volumes.find((each) =>
       textAt(each, "metadata", "name") === textAt(claim, "spec", "volumeName")
     );
-    const terms = asTrees(valueAt(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"));
+    const terms = affinityTermsOf(volume);
     if (terms.length === 0) return valueAt(volume, "spec", "hostPath") !== undefined;
-    return !remaining.some(({ name, labels }) =>
-      terms.some((term) =>
-        matchesSelector(term, labels) &&
-        matchesSelector({ matchExpressions: term.matchFields }, { "metadata.name": name })
-      )
-    );
+    return !remaining.some((node) => terms.some((term) => matchesNodeTerm(term, node)));
   };
   return (await listBeside(evidence, cluster, "persistentvolumeclaims"))
     .filter((claim) =>

@@ -42,6 +42,7 @@ import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { getNamed } from "../../changes/named.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
+import { describeSuccessorDisk } from "./erased_storage.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -112,9 +113,11 @@ export async function replace(operation: Operation, successor: string): Promise<
   } else if (!(LABEL_FROM_CLASS in node.metadata.labels)) {
     throw refusal(operation, "its set has no class; name the new machine by --with");
   }
+  const ofDisk = await describeSuccessorDisk(operation, successor);
   await annotate(operation, node, ANNOTATION_REPLACE, successor);
   return [
     `${successor || "a free machine of its class"} is installed and takes its place`,
+    ...ofDisk,
     `then ${describeRemoval(operation, node)}`,
     ...describeHold(operation),
   ];

@@ -24,6 +24,7 @@ import {
   type GuardOf,
   type Operation as GuardedOperation,
 } from "../../../controllers/safety/disruption/guards.ts";
+import type { Configs } from "../../view/preview/configs.ts";
 
 /** The parts of the server that operations use. */
 export interface OperationParts extends MachineAccess {
@@ -34,7 +35,9 @@ export interface OperationParts extends MachineAccess {
   readonly talos: SurveyPort & HealthPorts["talos"] & Pick<TalosApi, "readDisks">;
   readonly kubernetes:
     & HealthPorts["kubernetes"]
-    & Pick<KubernetesApi, "setUnschedulable" | "listNodes">;
+    & Pick<KubernetesApi, "setUnschedulable" | "listNodes" | "list">;
+  /** Predicts the install disk of a successor. */
+  readonly configs?: Pick<Configs, "collectPatches" | "chooseDisk">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 

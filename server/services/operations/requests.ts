@@ -34,6 +34,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { describeDisk } from "../../../resources/machine/disks.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
@@ -193,7 +194,8 @@ export async function requestDataWipe(
     link: peekResource(state, Link, id),
     talosConfig: peekResource(state, TalosConfig, cluster),
   });
-  const disks = (await talos.readDisks(target, { signal: call.signal })).filter(isDataDisk);
+  const disks = (await talos.readDisks(target, { signal: call.signal, withPartitions: true }))
+    .filter(isDataDisk);
   const names = new Set(words.join().toLowerCase().replaceAll("/dev/", "").match(/[^\s,;]+/g));
   const unknown = [...names.difference(new Set(disks.map(({ name }) => name)))];
   if (names.size === 0 || unknown.length > 0) {
@@ -204,9 +206,12 @@ export async function requestDataWipe(
       }`,
     );
   }
-  const dataDisks = disks.filter(({ name }) => names.has(name)).map(identifyDisk);
+  const chosen = disks.filter(({ name }) => names.has(name));
+  const dataDisks = chosen.map(identifyDisk);
   await putRequest(operation, Purpose.REMOVAL, { dataDisks });
-  return dataDisks.map(({ path, size }) =>
-    `${path} (${Math.round(Number(size) / 1e9)} GB) loses its partitions and file systems`
+  return chosen.map(({ spec, content }) =>
+    `${
+      describeDisk({ ...spec, path: spec.devPath, content })
+    } loses its partitions and file systems`
   );
 }

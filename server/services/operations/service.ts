@@ -35,6 +35,7 @@ import { powerOn, reboot, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 import { createDestructiveCalls } from "./destructive_calls.ts";
+import { describeErasedStorage } from "./erased_storage.ts";
 
 interface Request {
   readonly machine: string;
@@ -121,8 +122,9 @@ export function createOperationService(parts: OperationParts): Service {
     lock: write("lock", (operation) => setLocked(operation, true)),
     unlock: write("unlock", (operation) => setLocked(operation, false)),
     replace: async (request, call) => ({
-      ...await write("replace", (operation) => {
-        return replace(operation, request.successor && readId("successor", request.successor));
+      ...await serve("replace", (operation) => {
+        const successor = request.successor && readId("successor", request.successor);
+        return removeMember(operation, () => replace(operation, successor));
       })(request, call),
       leftByRelease: previewRelease(parts.state, readId("machine", request.machine)),
     }),
@@ -154,7 +156,7 @@ export function createOperationService(parts: OperationParts): Service {
         }
         return operation.cluster === undefined || disks.length > 0
           ? wipeDisks(operation, disks, zeroes)
-          : withClusterMutex(operation, () => wipeMember(operation, dataDisks));
+          : removeMember(operation, () => wipeMember(operation, dataDisks));
       },
     ),
     release: serve("release", async (operation, { loseEtcd, onlyIfDead }) => {
@@ -163,6 +165,15 @@ export function createOperationService(parts: OperationParts): Service {
       return await withClusterMutex(operation, () => release(operation, loseEtcd));
     }),
   });
+}
+
+/** Runs an operation that ends in a wipe, and adds the erased data to its effects. */
+async function removeMember(
+  operation: Operation,
+  work: () => Promise<string[]>,
+): Promise<string[]> {
+  const erased = await describeErasedStorage(operation);
+  return [...await withClusterMutex(operation, work), ...erased];
 }
 
 /** MachinePowerOff and MachinePowerOn of the Omni API, which has no force option. */

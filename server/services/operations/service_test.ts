@@ -34,6 +34,7 @@ async function startOperationService() {
       health: never,
       readNodeEvidence: never,
       setUnschedulable: never,
+      list: never,
       listNodes: never,
     },
     clock: systemClock,

@@ -37,6 +37,7 @@ import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
 import { predictInstallDisks } from "./install_disks.ts";
+import { predictWipedStorage } from "./wiped_storage.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -95,6 +96,7 @@ export async function forecast(
     ...predictUntested(context, all),
     ...await predictDisruptions(context, all),
     ...predictDurations(all),
+    ...await predictWipedStorage(context, moves),
   );
   const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
@@ -105,7 +107,7 @@ export async function forecast(
   const listed = (ids: readonly string[]) => ({
     count: ids.length,
     machines: ids.slice(0, MAX_LISTED).filter((id) =>
-      context.filteredView.look(refOf(MachineStatus, id)) !== "hidden"
+      id in installs.disks || context.filteredView.look(refOf(MachineStatus, id)) !== "hidden"
     ),
   });
   return {

@@ -90,7 +90,7 @@ async function begin({ server, planes, etcdDisk, archive }: EtcdWorld): Promise<
       ...ports,
       retention: { last: 0, daily: 0, weekly: 0, monthly: 0 },
     }),
-    etcdRecoveryStatusController(ports),
+    etcdRecoveryStatusController({ ...ports, kubernetes: { list: () => Promise.resolve([]) } }),
   ];
   await server.put(Cluster, CLUSTER, {
     backupConfiguration: { enabled: true, interval: { seconds: 20n } },

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { putResource } from "../../../lib/cosi/typed.ts";
+import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import {
+  LABEL_AVAILABLE,
+  LABEL_CONNECTED,
+  LABEL_MACHINE_SET,
+  LABEL_READY_TO_USE,
+  LABEL_STATIC_MACHINE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { CLUSTER, MACHINE, WORKER } from "../../api/testing_rules.ts";
+import { put } from "../../changes/testing.ts";
+import { refusalOf, startOperations } from "./testing_run.ts";
+
+const LABELS = { ...WORKER, [CLUSTER]: "other" };
+const FREE = { [LABEL_CONNECTED]: "", [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" };
+
+function scale(value: { add?: string[]; remove?: string[]; workers?: number }) {
+  return { operation: { case: "scale", value: { cluster: "other", ...value } } } as const;
+}
+
+/** A free machine with a Ceph disk and a larger, empty disk. */
+async function start() {
+  const site = await startOperations();
+  const report = (serial: string, labels = {}) =>
+    putResource(site.state, MachineStatus, {
+      id: MACHINE,
+      labels: { ...FREE, ...labels },
+      spec: {
+        talosVersion: "v1.12.9",
+        connected: true,
+        maintenance: true,
+        network: { hostname: "spare" },
+        hardware: {
+          blockdevices: [
+            { devPath: "/dev/sda", size: 9_000_000_000n, content: { summary: "Ceph bluestore" } },
+            {
+              devPath: "/dev/sdb",
+              size: 20_000_000_000n,
+              model: "PM893",
+              serial,
+              content: { kind: Kind.EMPTY },
+            },
+          ],
+        },
+      },
+    });
+  await report("first");
+  await putResource(site.state, Link, { id: MACHINE, spec: { connected: true } });
+  const spec = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
+  strictEqual(
+    await site.apply(
+      put(Cluster, "other", { spec }),
+      put(MachineSet, "other-workers", { spec: {}, labels: LABELS }),
+    ),
+    "",
+  );
+  return { ...site, report };
+}
+
+Deno.test("an Operator of one cluster finds a free machine, and sees its name and disk", async () => {
+  await using site = await start();
+  for (const value of [{ workers: 1 }, { add: ["Spare"] }, { add: [MACHINE] }]) {
+    const { plan } = await site.run({ ...scale(value), dryRun: true }, "other");
+    const [action] = plan?.preview?.actions ?? [];
+    match(action?.text ?? "", /overwrites \/dev\/sdb \(PM893, 20 GB, empty\)/);
+    deepStrictEqual([action?.machines, plan?.hostnames[MACHINE]], [[MACHINE], "spare"]);
+  }
+  await rejects(site.run(scale({ add: ["spar"] }), "other"), /did you mean "spare"/);
+});
+
+Deno.test("a reviewed plan is refused if another disk has taken the path", async () => {
+  await using site = await start();
+  const request = scale({ add: [MACHINE] });
+  const fingerprint = (await site.run({ ...request, dryRun: true })).plan?.fingerprint ?? "";
+  await site.report("second");
+  match(refusalOf(await site.run({ ...request, fingerprint })), /has changed/);
+  await site.report("first");
+  strictEqual(refusalOf(await site.run({ ...request, fingerprint })), "");
+});
+
+Deno.test("a machine whose named disk has data is added only with an acknowledgement", async () => {
+  await using site = await start();
+  await site.apply(put(MachineInstallDiskConfig, MACHINE, { spec: { disk: "/dev/sda" } }));
+  const refused = await site.run(scale({ add: [MACHINE] }));
+  match(refusalOf(refused), /erases \/dev\/sda \(9 GB, Ceph bluestore\)/);
+  const acceptRisks = refused.plan?.preview?.risks.map(({ id }) => id) ?? [];
+  strictEqual(refusalOf(await site.run({ ...scale({ add: [MACHINE] }), acceptRisks })), "");
+});
+
+Deno.test("the plan of a removal names the data disks that a provider or a request wipes", async () => {
+  await using site = await start();
+  await site.run(scale({ add: [MACHINE] }));
+  const member = { id: MACHINE, labels: { ...LABELS, [LABEL_MACHINE_SET]: "other-workers" } };
+  await putResource(site.state, ClusterMachine, { ...member, spec: {} });
+  const namesDisk = async () => {
+    const { plan } = await site.run({ ...scale({ remove: [MACHINE] }), dryRun: true });
+    return plan?.preview?.actions.some(({ text }) =>
+      text === "The wipe also erases /dev/sda (9 GB, Ceph bluestore)."
+    );
+  };
+  await site.report("first", { [LABEL_STATIC_MACHINE]: "" });
+  ok(await namesDisk());
+  await site.report("first");
+  strictEqual(await namesDisk(), false);
+  const dataDisks = [{ path: "/dev/sda", size: 9_000_000_000n }];
+  await putResource(site.state, DisruptionRequest, {
+    ...member,
+    spec: { purpose: DisruptionPurpose.REMOVAL, dataDisks },
+  });
+  ok(await namesDisk());
+});
