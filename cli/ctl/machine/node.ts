@@ -99,15 +99,22 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const successor = options.with === undefined ? "" : await resolveMachine(state, options.with);
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
-    const { leftByRelease } = await operations.replace({ machine, successor, dryRun: true });
+    const { leftByRelease, effects } = await operations.replace({
+      machine,
+      successor,
+      dryRun: true,
+    });
     const isAway = leftByRelease.length > 0;
     const releases = options.wait && (options.release ?? (isAway && willAsk(options)));
-    const name = (await readHostNames(state)).withUuid(machine);
-    confirm(askToReplace(name, leftByRelease, releases), options);
+    const names = await readHostNames(state);
+    const plan = effects.map(names.inText);
+    const asked = askToReplace(names.withUuid(machine), leftByRelease, releases);
+    confirm({ ...asked, effects: [...asked.effects ?? [], ...plan] }, options);
     await operations.replace({ machine, successor });
     console.log(
       `machine ${word} is being replaced by ${options.with ?? "a machine from its machine class"}`,
     );
+    if (!willAsk(options)) console.log(`machine ${word}: ${plan.join("; ")}`);
     if (isAway && !releases) {
       const command = sh`batuta ctl machine release ${word}`;
       console.log(`it is not connected: its removal waits until it is back, or for "${command}"`);
