@@ -15,6 +15,7 @@ import { create } from "@bufbuild/protobuf";
 import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
+  DiskContent_Kind as Kind,
   type InstallDiskChoice,
   InstallDiskChoiceSchema,
 } from "../../../proto/gen/batuta/disk_pb.ts";
@@ -46,10 +47,12 @@ export interface ResolvedDisk extends SelectedDisk {
 
 /** Finds the install disk among a machine's present disks. */
 export function resolveInstallDisk(
-  devices: readonly BlockDevice[],
+  reported: readonly BlockDevice[],
   facts: FactsOf<typeof DISK_CHOICE_INPUTS>,
 ): ResolvedDisk {
   const { patches, node, current } = facts;
+  const dataDiskIds = current?.spec.dataDiskIds ?? [];
+  const devices = withDataDisks(reported, dataDiskIds);
   const stored = patches && current?.spec.choice;
   const selection = chosenBy(facts);
   if ("conflict" in selection) return { disk: "", message: selection.conflict, choice: stored };
@@ -74,8 +77,27 @@ export function resolveInstallDisk(
   };
   const choice = stored?.inputsSha256 === inputsSha256
     ? stored
-    : choose(current?.spec.disksWhenFree ?? []) ?? choose(devices);
+    : choose(withDataDisks(current?.spec.disksWhenFree ?? [], dataDiskIds)) ?? choose(devices);
   return choice === undefined ? select(devices) : locate(choice, devices, wanted === undefined);
+}
+
+/** The disks beside a system disk that could pass for an old operating system once that disk has failed. */
+export function listDataDiskIds(devices: readonly BlockDevice[]): string[] {
+  return identifyDisks(devices).filter(({ content }) => content?.kind === Kind.OPERATING_SYSTEM)
+    .map(({ id }) => id);
+}
+
+function withDataDisks(
+  devices: readonly BlockDevice[],
+  ids: readonly string[],
+): readonly BlockDevice[] {
+  if (ids.length === 0) return devices;
+  const disks = identifyDisks(devices);
+  return devices.map((device, at) =>
+    device.content?.kind === Kind.OPERATING_SYSTEM && ids.includes(disks[at]?.id ?? "")
+      ? { ...device, content: { ...device.content, kind: Kind.DATA } }
+      : device
+  );
 }
 
 function locate(

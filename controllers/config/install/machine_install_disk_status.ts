@@ -17,7 +17,7 @@ import {
 } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { checkDisks } from "./install_disk.ts";
-import { DISK_CHOICE_INPUTS, resolveInstallDisk } from "./install_disk_choice.ts";
+import { DISK_CHOICE_INPUTS, listDataDiskIds, resolveInstallDisk } from "./install_disk_choice.ts";
 import { chosenBy } from "./install_disk_selection.ts";
 import { wasConfigured } from "./installation_plan.ts";
 import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
@@ -69,6 +69,7 @@ export function planMachineInstallDiskStatus(
       disk,
       message,
       choice,
+      dataDiskIds: hasSystem ? listDataDiskIds(devices) : current?.spec.dataDiskIds ?? [],
       disksWhenFree: hasSystem || patches ? [] : node ? current?.spec.disksWhenFree ?? [] : devices,
       disks,
       selectionHash: createHash("sha256").update(selection).digest("hex"),

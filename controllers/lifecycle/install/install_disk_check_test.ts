@@ -228,3 +228,12 @@ Deno.test("requireSameDisk() refuses another disk at the path, and new data", ()
   throws(() => requireSameDisk(wanted, present(B, A)), /no longer at that path/);
   throws(() => requireSameDisk(wanted, present({ ...A, content: CEPH })), /now has Ceph/);
 });
+
+Deno.test("a data disk does not pass for an old operating system after the boot disk has failed", async () => {
+  const [machine, data] = [createMachine(), { ...B, content: SYSTEM }];
+  await machine.report({ ...A, systemDisk: true }, data);
+  await machine.report(data);
+  machine.join();
+  strictEqual(await machine.report(data), "");
+  await rejects(machine.check("/dev/sda", data), /no disk is empty/);
+});
