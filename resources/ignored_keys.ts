@@ -5,7 +5,8 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { findNearest } from "../lib/base/nearest.ts";
 import type { Metadata } from "../lib/cosi/resource.ts";
-import { type Setting, SETTINGS } from "./cluster/settings.ts";
+import type { Setting } from "./cluster/setting_declaration.ts";
+import { SETTINGS } from "./cluster/settings.ts";
 import * as declared from "./labels.ts";
 import { AUTOSCALER_KEYS, AUTOSCALER_PREFIX } from "./provider/autoscaling.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "./risk/risk.ts";

@@ -10,7 +10,8 @@ import {
   readTypedValue,
   settingsIn,
 } from "../../resources/cluster/setting_fields.ts";
-import { type Setting, type SettingGroup, SETTINGS } from "../../resources/cluster/settings.ts";
+import type { Setting, SettingGroup } from "../../resources/cluster/setting_declaration.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 
 /** Adds the options of these groups, each under its group's heading. */
 export function addSettingOptions<C extends CommandUnknownOpts>(

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { Command } from "@commander-js/extra-typings";
-import { SETTING_GROUPS } from "../../resources/cluster/settings.ts";
+import { SETTING_GROUPS } from "../../resources/cluster/setting_declaration.ts";
 import { addSettingOptions, withSettingOptions } from "./setting_options.ts";
 
 function set(before: Record<string, string>, ...words: string[]): Record<string, string> {

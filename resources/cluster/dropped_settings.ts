@@ -5,7 +5,8 @@
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import { Cluster } from "./cluster.ts";
 import { MachineSet, MachineSetNode } from "./machine_set.ts";
-import { type Setting, SETTINGS } from "./settings.ts";
+import type { Setting } from "./setting_declaration.ts";
+import { SETTINGS } from "./settings.ts";
 
 /** Whether resources of this type can have settings. */
 export function hasSettings({ type }: Pick<Metadata, "type">): boolean {

@@ -2,7 +2,8 @@
 
 /** Reads and shows the settings of a cluster in the same way in the CLI and the web interface. @module */
 
-import { type Setting, type SettingGroup, SETTINGS } from "./settings.ts";
+import type { Setting, SettingGroup } from "./setting_declaration.ts";
+import { SETTINGS } from "./settings.ts";
 
 /** A setting whose option and form field store their value as it is. */
 export type PlainSetting = Setting & { readonly flag: string };

@@ -12,6 +12,7 @@
  */
 
 import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import type { Setting } from "./setting_declaration.ts";
 import {
   BOOLEAN,
   duration,
@@ -24,46 +25,6 @@ import {
 } from "./setting_syntax.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
-
-/** The headings in the CLI's help, in `cluster show` and in the web interface. */
-export const SETTING_GROUPS = [
-  "Network",
-  "Upgrades",
-  "Images",
-  "Safety",
-  "Disruptions",
-  "Adoption",
-] as const;
-
-export type SettingGroup = typeof SETTING_GROUPS[number];
-
-/** The declaration of a setting. */
-export interface Setting {
-  readonly key: `batuta.altlinux.org/${string}`;
-  readonly label: string;
-  readonly group: SettingGroup;
-  /** The option of `cluster set`. A setting without one is written as a part of other commands. */
-  readonly flag?: `--${string} <${string}>`;
-  /** Only for an option that does more than store its value. It needs its own parser and form. */
-  readonly flagHelp?: string;
-  readonly description: string;
-  /** All valid values. */
-  readonly choices?: readonly string[];
-  readonly examples?: readonly string[];
-  readonly isMultiline?: true;
-  /** The text to show for an absent annotation. */
-  readonly fallback?: string;
-  /** Like "default", this value of the option removes the annotation. */
-  readonly resetWord?: string;
-  /** Whether nothing is lost if a file drops this value, such as the trigger of a past retry. */
-  readonly mayBeOmitted?: (text: string) => boolean;
-  /** A MachineSet or a MachineSetNode may override the cluster's value. */
-  readonly isPerMachine?: true;
-  /** Completes "must be", and tests a text. */
-  readonly syntax?: readonly [string, (text: string) => boolean];
-  /** Gives the value, also of an absent annotation. Without it, the value is the text. */
-  readonly read?: (text?: string) => unknown;
-}
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 

@@ -5,7 +5,8 @@
 import { codeOf, detailOf, formatError } from "../../lib/base/errors.ts";
 import { findNearest } from "../../lib/base/nearest.ts";
 import { type JsonSchema, orEmpty } from "../../lib/lang/json_schema.ts";
-import { type Setting, SETTINGS } from "../cluster/settings.ts";
+import type { Setting } from "../cluster/setting_declaration.ts";
+import { SETTINGS } from "../cluster/settings.ts";
 import { StepBudget, type YamlNode } from "../../lib/lang/yaml/node.ts";
 import { parseYaml } from "../../lib/lang/yaml/parse.ts";
 import { isNull } from "../../lib/lang/yaml/resolve.ts";

@@ -2,7 +2,8 @@
 
 /** Renders the reference of labels and annotations from the comments of their constants. @module */
 
-import { type Setting, SETTINGS } from "../../resources/cluster/settings.ts";
+import type { Setting } from "../../resources/cluster/setting_declaration.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { isTest, listFiles, readFiles } from "../tree.ts";
 import { code, commentText, page, prose, table } from "./markdown.ts";
 

@@ -13,12 +13,8 @@ import {
   settingsIn,
   valuesByLabel,
 } from "../../../resources/cluster/setting_fields.ts";
-import {
-  type Setting,
-  type SettingGroup,
-  SETTINGS,
-  settingsOf,
-} from "../../../resources/cluster/settings.ts";
+import type { Setting, SettingGroup } from "../../../resources/cluster/setting_declaration.ts";
+import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { targetOf } from "../../../resources/templates/ids.ts";

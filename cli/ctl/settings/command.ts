@@ -3,7 +3,7 @@
 /** Declares `batuta ctl cluster show`, `cluster set` and `machine set`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { SETTING_GROUPS } from "../../../resources/cluster/settings.ts";
+import { SETTING_GROUPS } from "../../../resources/cluster/setting_declaration.ts";
 import { collect } from "../../repeated_option.ts";
 import { CILIUM_EXAMPLE } from "../everyday.ts";
 import {

@@ -13,7 +13,10 @@ import {
   settingsIn,
   valuesByLabel,
 } from "../../../resources/cluster/setting_fields.ts";
-import { SETTING_GROUPS, type SettingGroup } from "../../../resources/cluster/settings.ts";
+import {
+  SETTING_GROUPS,
+  type SettingGroup,
+} from "../../../resources/cluster/setting_declaration.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
