@@ -59,6 +59,7 @@ export interface Resources {
   "clustertaints": Schemas["ClusterTaints.omni.sidero.dev"];
   "clustertemplaterecords": Schemas["ClusterTemplateRecords.batuta.altlinux.org"];
   "clusteruuids": Schemas["ClusterUUIDs.omni.sidero.dev"];
+  "clustervolumestatuses": Schemas["ClusterVolumeStatuses.batuta.altlinux.org"];
   "clusterworkloadproxystatuses": Schemas["ClusterWorkloadProxyStatuses.omni.sidero.dev"];
   "configpatches": Schemas["ConfigPatches.omni.sidero.dev"];
   "configpatchrequests": Schemas["ConfigPatchRequests.omni.sidero.dev"];
@@ -429,6 +430,7 @@ export interface Schemas {
   "ClusterTaints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterTaintSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterTemplateRecords.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterTemplateRecordSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterUUIDs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterUUID"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterVolumeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterVolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterWorkloadProxyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterWorkloadProxyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Clusters.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterSpec"]; protoSpec?: string; yamlSpec?: string };
   "ConfigPatchRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConfigPatchSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -676,6 +678,7 @@ export interface Schemas {
   "batuta.ClusterSiteSpec": { revision: string };
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
+  "batuta.ClusterVolumeStatusSpec": { volumes: Schemas["batuta.PinnedVolume"][]; isKnown: boolean };
   "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
   "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
@@ -788,7 +791,7 @@ export interface Schemas {
   "batuta.MachineReadmissionSpec": { validFor?: string };
   "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
   "batuta.MachineRevocationSpec": { reason: string };
-  "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string };
+  "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string; unnamedSurplus?: number };
   "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[] };
   "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"]; wave?: Schemas["batuta.SlotWave"] };
   "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][]; hasPulledAhead: boolean };
@@ -820,8 +823,8 @@ export interface Schemas {
   "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean };
   "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number };
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
-  "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[] };
-  "batuta.OperationRequest": { machine: string; dryRun: boolean };
+  "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string };
+  "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
   "batuta.OutcomeBaseline": { checks: string[]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
   "batuta.OwnersReply": { warnings: string[] };
@@ -829,6 +832,7 @@ export interface Schemas {
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
   "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string };
   "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string> };
+  "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
@@ -860,7 +864,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
@@ -1171,7 +1175,7 @@ export interface Schemas {
   "specs.MachineExtensionsStatusSpec": { extensions: Schemas["specs.MachineExtensionsStatusSpec.Item"][]; talosVersion: string };
   "specs.MachineExtensionsStatusSpec.Item": { name: string; immutable: boolean; phase: "Installed" | "Installing" | "Removing" };
   "specs.MachineInstallDiskConfigSpec": { diskSelector: string; disk: string };
-  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string; choice?: Schemas["batuta.InstallDiskChoice"]; disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][] };
+  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string; choice?: Schemas["batuta.InstallDiskChoice"]; disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][]; dataDiskIds: string[] };
   "specs.MachineInstallDiskStatusSpec.Disk": { devPath: string; selectable: boolean; skipReason: string; members: string[] };
   "specs.MachineLabelsSpec": Record<string, never>;
   "specs.MachinePendingUpdatesSpec": { upgrade?: Schemas["specs.MachinePendingUpdatesSpec.Upgrade"]; configDiff: string; compressedConfigDiff?: string };
