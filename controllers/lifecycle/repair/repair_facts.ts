@@ -59,6 +59,7 @@ import {
   runFinalCheck,
 } from "../../safety/disruption/final_check.ts";
 import { decideCondition, readConditionEvidence } from "../../safety/health/condition.ts";
+import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
@@ -88,6 +89,7 @@ export interface RepairMember {
   readonly skipReason: string | undefined;
   /** Absent once the machine is being removed from the cluster. */
   readonly node: Resource<typeof MachineSetNode> | undefined;
+  readonly isRemovalCancelable?: boolean;
   readonly isConnected: boolean;
   /** Set for a machine with an open repair case that can accept a reboot request. */
   readonly target: TalosTarget | undefined;
@@ -172,6 +174,7 @@ export async function gatherRepairFacts(
       skipReason: findSkipReason(status, node, slot?.purpose) ??
         (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
+      isRemovalCancelable: isRemovalCancelable(node?.metadata),
       isConnected: LABEL_CONNECTED in labels,
       target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
       hasSlot: slot?.purpose === REPAIR_PURPOSE && !inputs.restore?.spec.pending.includes(id),

@@ -242,7 +242,12 @@ function decide(
   const isUntouched = step === "watched" || step === "queued";
   const close = (what: string, reason: string): Move =>
     isUntouched ? { to: "closed" } : { to: "closed", event: [what, reason] };
+  // A closed case would be reopened, and would request a cancelled replacement again.
+  const outlastsCancellation = step === "replacing" || step === "kept";
   if (member?.node === undefined) {
+    if (outlastsCancellation && member?.isRemovalCancelable) {
+      return { waiting: "it is being removed" };
+    }
     return close(step === "replacing" ? "replaced" : "ended", "it leaves the cluster");
   }
   const { node, healthGateReason, replacement } = member;
@@ -268,8 +273,7 @@ function decide(
   // In these steps, auto-repair itself may have set the replace annotation.
   const isOwn = step === "failed" || step === "replacing";
   const skipReason = (isOwn ? member.skipReason : findSkipReason(member)) ?? facts.outage;
-  // A closed case would be reopened, and would request the cancelled replacement again.
-  const isKept = step === "kept" && replacement === "none";
+  const isKept = outlastsCancellation && replacement === "none";
   if (skipReason !== undefined && !isRebootRequested && !isKept) {
     return { ...close("ended", skipReason), ...withdrawal };
   }

@@ -169,6 +169,17 @@ Deno.test("planRepair() does not ask again for a cancelled replacement until the
   assert.equal(scenario.actions[1], "122 replace w1");
 });
 
+Deno.test("planRepair() does not replace a machine again whose removal was cancelled", () => {
+  for (const others of [{}, UNHEALTHY]) {
+    const scenario = new RepairScenario().set("w1", DEAD).runTo(30)
+      .set("w1", { node: undefined, isRemovalCancelable: true, replacement: "begun" }).runTo(35)
+      .set("w1", { ...memberOf("w1"), ...DEAD, isRemovalCancelable: false })
+      .set("c1 c2", others).runTo(37).set("c1 c2", { notReadyReason: undefined }).runTo(100);
+    assert.deepEqual(scenario.actions, ["20 replace w1"]);
+    assert.deepEqual(scenario.events, ["unreachable w1", "replace w1", "given up w1"]);
+  }
+});
+
 Deno.test("planRepair() reports no recovery while a rebooted machine has not passed the health gate", () => {
   const scenario = new RepairScenario().set("w1", UNHEALTHY).runTo(10)
     .set("w1", { notReadyReason: undefined, healthGateReason: "kubelet is not healthy" }).runTo(12);
