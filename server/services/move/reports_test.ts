@@ -29,6 +29,7 @@ import {
   ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE,
+  LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -119,6 +120,12 @@ Deno.test("the source names each reason why a cluster cannot move", () =>
     [annotated({ [ANNOTATION_CLUSTER_LOCKED]: "" }), /cluster unlock c/],
     [put(ClusterStatus, "c", { spec: {} }), /not ready/],
     [put(StagedUpgrade, "all", { spec: { clusters: [{ name: "c" }] } }), /staged upgrade "all"/],
+    [async (state) => {
+      const spec = { machineAllocation: { name: "big", machineCount: 0 } };
+      await put(MachineSet, "pool", { spec, labels: IN_CLUSTER })(state);
+      const labels = { ...IN_CLUSTER, [LABEL_MACHINE_SET]: "pool" };
+      await put(MachineSetNode, "m", { spec: {}, labels })(state);
+    }, /pool is above its size/],
     [put(Machine, "m", { spec: {} }), /^m: .*not connected/],
     [put(DisruptionRequest, "m", { spec: {} }), /a drain or a reboot/],
     [put(MachineSetNode, "worker", { spec: {}, labels: IN_CLUSTER }), /only control plane/],

@@ -12,9 +12,13 @@ import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { allocationOf, sizeOf, surplusOf } from "../../../resources/cluster/set_allocation.ts";
 import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
-import { ANNOTATION_CLUSTER_LOCKED, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { Machine, MachineClass } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -63,6 +67,13 @@ function* findInCluster(
     }
   }
   for (const set of listResources(state, MachineSet, labels)) {
+    const members = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.metadata.id });
+    if (surplusOf(set, members.map(({ metadata }) => metadata)) > 0) {
+      yield blocker(
+        `machine set ${set.metadata.id} is above its size, so the target would wipe machines: ` +
+          `raise the size, or run "${sh`batuta ctl cluster scale ${id} --remove`} MACHINE"`,
+      );
+    }
     if (allocationOf(set) === undefined || sizeOf(set) !== Infinity) continue;
     yield note(
       `machine set ${set.metadata.id} will take all free machines of its class on the target`,
