@@ -39,7 +39,7 @@ import {
 } from "./record.ts";
 import type { RenderedResource } from "./render.ts";
 import { secretDeletions, secretWrites } from "./secret_changes.ts";
-import { type TemplateChange } from "./template_change.ts";
+import type { TemplateChange } from "./template_change.ts";
 import { isRemovalCancelable, withoutRemoval } from "../cluster/node_removal.ts";
 
 /** A machine that a sync removes from its set, which wipes it. */
@@ -255,6 +255,20 @@ class Comparison {
     }
   }
 
+  /** The server takes the removal of all listed control planes for the deletion of the cluster. */
+  checkControlPlane(): void {
+    const planes = [...this.#wanted.values()].filter(({ metadata }) => isControlPlane(metadata));
+    const set = planes.find(({ metadata }) => metadata.type === MachineSet.type);
+    if (set === undefined || fromBinary(MachineSet.schema, set.protoSpec).machineAllocation) return;
+    const hasMachine = planes.some(({ metadata }) =>
+      metadata.type === MachineSetNode.type && !this.waitsFor.has(keyOf(metadata))
+    );
+    if (hasMachine || this.wipes.every((wipe) => wipe.set !== set.metadata.id)) return;
+    const message = "the control plane would lose all its machines, and etcd with them; " +
+      "keep one of them, or list a free machine";
+    this.faults.push({ ...set.source, message });
+  }
+
   /**
    * Whether this sync writes a list that has all extensions of a hand-made list of its scope, as
    * after an export. Lists add up, so the hand-made one would undo a later removal from the template.
@@ -315,7 +329,8 @@ function recordChange(
 /**
  * Compares a template with the resources that `readExisting()` returned for it.
  *
- * @throws CodedError `invalidArgument` with faults if a resource belongs to another cluster.
+ * @throws CodedError `invalidArgument` with faults if a resource belongs to another cluster, or
+ * if no control plane would remain.
  */
 export function planSync(
   template: RenderedTemplate,
@@ -326,6 +341,7 @@ export function planSync(
   const comparison = new Comparison(template, existing);
   comparison.removeMembers();
   for (const resource of resources) comparison.write(resource, options);
+  comparison.checkControlPlane();
   for (const stored of existing.values()) comparison.removeUnwanted(stored, options);
   const { changes, wipes, kept, waitsFor, faults, record, postponed, moved } = comparison;
   if (faults.length > 0) throw faultError(faults);

@@ -299,3 +299,15 @@ Deno.test("a class set shrinks next to the move of its worker, so that it takes 
     "create MachineSet c-another",
   ]);
 });
+
+Deno.test("a sync does not leave the control plane without a machine", async () => {
+  const state = await synced(BASE);
+  const plan = (field: string) => state.plan(`${CLUSTER}---\nkind: ControlPlane\n${field}\n`);
+  // A worker joins the control plane only after its wipe.
+  for (const field of ["", "machines: []", `machines: [${machine(2)}]`]) {
+    await rejects(plan(field), /would lose all its machines/);
+  }
+  for (const field of [`machines: [${machine(3)}]`, "machineClass: {name: any, size: 1}"]) {
+    strictEqual((await plan(field)).isInSync, false);
+  }
+});
