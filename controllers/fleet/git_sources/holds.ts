@@ -27,6 +27,9 @@ const DESTRUCTIVE_DELETIONS: ReadonlyMap<string, string> = new Map([
   [AccessPolicy.type, "Deletes the access policy, and with it every permission that it grants."],
 ]);
 
+/** How many machines of one loss the status names. The confirmation covers all. */
+const MAX_NAMES = 100;
+
 function digestOf(value: unknown): string {
   return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 12);
 }
@@ -69,7 +72,7 @@ export function findHolds(
     ) ?? [];
     const deletion = isRemoved && DESTRUCTIVE_DELETIONS.get(type);
     const destructive = losses.map(({ ref, text, machines }) => {
-      const names = machines.map((id) =>
+      const names = machines.slice(0, MAX_NAMES).map((id) =>
         hostnames[id] ?? id
       ).join(", ");
       return `${ref?.id}: ${text}${names && ` Machines: ${names}`}`;

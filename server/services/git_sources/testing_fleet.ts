@@ -13,6 +13,10 @@ import { GitSourceStatus } from "../../../resources/git_sources/git_source_statu
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { OLD, startFleet } from "../staged_upgrades/testing_fleet.ts";
+import {
+  requestsOf,
+  type SyncRequests,
+} from "../../../controllers/fleet/git_sources/sync_requests.ts";
 
 type Files = Record<string, string | Uint8Array>;
 
@@ -25,12 +29,13 @@ export function templateOf(name: string, talos = OLD, more = "", kubernetes = "1
 /** The clusters `a`, `b` and `c`, adopted by the source `fleet` with these settings. */
 export async function startSourceFleet(settings: object = {}) {
   let files: Files = Object.fromEntries([..."abc"].map((id) => [`${id}.yaml`, templateOf(id)]));
+  const requests: SyncRequests = { sources: new Map() };
   const fleet = await startFleet((changes, state) => [gitSourceStatusController({
     changes,
     state,
     clock: systemClock,
     decompress: (bytes) => bytes,
-    requests: { sources: new Map() },
+    requests,
     release: () => Promise.resolve(),
     fetchCommit(_remote, { known }) {
       const { commit, checkout } = commitOf(files);
@@ -71,6 +76,10 @@ export async function startSourceFleet(settings: object = {}) {
     status,
     settle,
     configure,
+    confirm(id: string): Promise<string> {
+      requestsOf(requests, "fleet").confirmations = [id];
+      return settle();
+    },
     /** Commits files; `null` deletes one. */
     push(changes: Record<string, Files[string] | null>): Promise<string> {
       files = Object.fromEntries(

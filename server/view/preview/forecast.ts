@@ -104,15 +104,16 @@ export async function forecast(
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
-  const listed = (ids: readonly string[]) => ({
+  const actions = predicted.filter(({ weight }, at) => at < maxListedOf(weight));
+  const listed = (ids: readonly string[], weight?: Weight) => ({
     count: ids.length,
-    machines: ids.slice(0, MAX_LISTED).filter((id) =>
+    machines: ids.slice(0, maxListedOf(weight)).filter((id) =>
       id in installs.disks || context.filteredView.look(refOf(MachineStatus, id)) !== "hidden"
     ),
   });
   return {
     complete: unseen.length === 0 && answered.length <= MAX_EFFECTS &&
-      predicted.length <= MAX_LISTED,
+      actions.length === predicted.length,
     risks,
     installDisks: installs.disks,
     problems: [
@@ -133,14 +134,19 @@ export async function forecast(
       reboot,
       details,
     })),
-    actions: predicted.slice(0, MAX_LISTED).map(({ ref, text, weight, machines = [] }) => ({
+    actions: actions.map(({ ref, text, weight, machines = [] }) => ({
       ref,
       text,
       weight: weight ?? Weight.NOTHING,
       isWarning: weight === undefined,
-      ...listed(machines),
+      ...listed(machines, weight),
     })),
   };
+}
+
+/** Confirmations and fingerprints are computed from the losses, so none of them is left out. */
+function maxListedOf(weight: Weight | undefined): number {
+  return weight === Weight.DATA_LOSS ? Infinity : MAX_LISTED;
 }
 
 function distinctByWeight(all: readonly Effect[]): Effect[] {

@@ -23,7 +23,6 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import {
   MachineSet,
   MachineSetNode,
@@ -327,7 +326,6 @@ function whyNoDeparture(
   const facts = {
     nowMs,
     hasEtcd: peekResource(before, ClusterBootstrapStatus, cluster)?.spec.bootstrapped === true,
-    isBalancerHealthy: peekResource(before, LoadBalancerStatus, cluster)?.spec.healthy === true,
     hold: findHold(peekResource(after, ClusterMaintenance, cluster)?.spec, nowMs),
   };
   let members = [
