@@ -244,9 +244,16 @@ const checkSuccessor: NodeRule = ({ metadata, stored }, refuse, context) => {
     return;
   }
   const field = `metadata.annotations["${ANNOTATION_REPLACE}"]`;
-  if (successor === "") {
-    const set = context.find(MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "")?.spec;
-    if ((set?.machineAllocation ?? set?.machineClass) !== undefined) return;
+  const set = context.find(MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "")?.spec;
+  const hasClass = (set?.machineAllocation ?? set?.machineClass) !== undefined;
+  const old = context.find(MachineSetNode, metadata.annotations[ANNOTATION_REPLACES] ?? "")
+    ?.metadata;
+  // If the middle machine of such a chain left first, the set would be above its size.
+  if (hasClass && old?.phase === "running" && ANNOTATION_REPLACE in old.annotations) {
+    const wipe = `"${sh`batuta ctl machine wipe ${metadata.id}`}"`;
+    refuse("the machine", `is still replacing ${old.id}; wait for that, or remove it with ${wipe}`);
+  } else if (successor === "") {
+    if (hasClass) return;
     refuse(
       field,
       "must be the UUID of the new machine, because the machine set has no machine class",

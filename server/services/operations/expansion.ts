@@ -21,4 +21,6 @@ export interface Expansion {
   readonly accepts?: (risks: readonly Risk[]) => Risk[];
   /** Runs once the changes are known to be valid and allowed. Throws to refuse them. */
   readonly check?: () => Promise<void>;
+  /** Runs right before each write, and throws to prevent it. */
+  readonly precondition?: () => void;
 }

@@ -31,18 +31,19 @@ import { type Operation, refusal, writeFor } from "./operation.ts";
 import { requestDataWipe, withdrawRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
-import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import {
   describeTooLate,
   findSurplus,
   whyTooLate,
 } from "../../../resources/cluster/node_removal_rules.ts";
 import { withSize } from "./resize.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { getNamed } from "../../changes/named.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 import { describeSuccessorDisk } from "./erased_storage.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -139,6 +140,19 @@ async function growSet(operation: Operation, { metadata }: Node, by: number): Pr
   return `the size of ${name} is raised to ${size}; raise it in its template too, if it has one`;
 }
 
+/** Refuses to keep a listed machine that a git source would remove again without a confirmation. */
+function checkGitSource(operation: Operation, { metadata }: Node): void {
+  const set = getNamed(operation.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
+  const name = sourceOfManager(managerOf(set.metadata) ?? "") ?? "";
+  const source = peekResource(operation.state, GitSource, name)?.spec;
+  if (allocationOf(set) !== undefined || !source?.allowDestructive || source.suspended) return;
+  throw refusal(
+    operation,
+    `git source ${name} wipes every machine that its template does not list; list it there, or ` +
+      `first run "${sh`batuta ctl source pause ${name}`}"`,
+  );
+}
+
 /**
  * Cancels a requested replacement, or a removal that has taken no irreversible step. If the set is
  * full, the machine that has taken this one's place leaves; without one, the set grows.
@@ -157,6 +171,7 @@ export async function keep(operation: Operation, reviewed?: string): Promise<str
   const { surplus, spare } = findSurplus(kept, lookupsOf(state));
   const effects = ["it stays in its machine set"];
   if (node.metadata.phase !== "running") {
+    checkGitSource(operation, node);
     effects.push("its node is uncordoned, if the removal has cordoned it");
   }
   if (spare !== undefined) {

@@ -17,9 +17,10 @@ import {
   ANNOTATION_REPLACES,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
-import { WORKER_NODE } from "../../api/testing_rules.ts";
+import { WORKER, WORKER_NODE } from "../../api/testing_rules.ts";
 import { getNamed } from "../../changes/named.ts";
 import { put } from "../../changes/testing.ts";
 import { keep, replace, wipeMember } from "./membership.ts";
@@ -27,6 +28,9 @@ import { writeFor } from "./operation.ts";
 import { startPool, uuid } from "./testing_pool.ts";
 import { refusalOf } from "./testing_run.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
 
 type Pool = Awaited<ReturnType<typeof startPool>>;
 
@@ -215,4 +219,69 @@ Deno.test("a control plane is not scaled to zero, also without deletion protecti
   });
   await putResource(pool.state, MachineSet, { id: "a-control-planes", ...sized(1) });
   match(await pool.apply(put(MachineSet, "a-control-planes", sized(0))), /at least 1 machine/);
+});
+
+Deno.test("a scale-down does not remove a listed control plane that has become the last", async () => {
+  await using pool = await startPool();
+  const [id, role] = ["a-control-planes", { [LABEL_CLUSTER]: "a", [LABEL_CONTROL_PLANE_ROLE]: "" }];
+  await putResource(pool.state, MachineSet, { id, labels: role, spec: {} });
+  for (const number of [5, 6, 7]) {
+    const labels = { ...role, [LABEL_MACHINE_SET]: id };
+    await putResource(pool.state, MachineSetNode, { id: uuid(number), labels, spec: {} });
+  }
+  await rejects(pool.scale({ remove: [5, 6, 7].map(uuid) }), /needs a control plane/);
+  strictEqual(await pool.scale({ remove: [uuid(7)] }), "");
+  const { apply } = pool.changeSets;
+  pool.changeSets.apply = (...request) => wipeMember(pool.on(6)).then(() => apply(...request));
+  await rejects(pool.scale({ remove: [uuid(5)] }), /needs a control plane/);
+  strictEqual(getNamed(pool.state, MachineSetNode, uuid(5)).metadata.phase, "running");
+});
+
+Deno.test("a successor is not replaced before its predecessor leaves", async () => {
+  await using pool = await startPool();
+  for (const _ of "ab") {
+    strictEqual(await pool.reconcile(() => replace(pool.on(1), "")), "3: 1 2 3 4");
+  }
+  await rejects(replace(pool.on(4), ""), /machine wipe \S+4/);
+  await pool.reconcile(() => wipeMember(pool.on(1)));
+  await replace(pool.on(4), "");
+});
+
+Deno.test("a plan lists every wipe, also beyond 100 machines and 100 sets", async () => {
+  await using pool = await startPool();
+  const sets = Array.from({ length: 102 }, (_, at) => `a-set-${at}`);
+  const spec = (machineCount: number) => ({ machineAllocation: { name: "any", machineCount } });
+  const machines: string[] = [];
+  for (const set of sets) {
+    const size = set === sets[0] ? 102 : 1;
+    await putResource(pool.state, MachineSet, { id: set, labels: WORKER, spec: spec(size) });
+    for (const id of Array.from({ length: size }, () => crypto.randomUUID())) {
+      const content = { id, labels: { ...WORKER, [LABEL_MACHINE_SET]: set }, spec: {} };
+      await putResource(pool.state, MachineSetNode, content);
+      await putResource(pool.state, ClusterMachine, content);
+      machines.push(id);
+    }
+  }
+  const changes = sets.map((id) => put(MachineSet, id, { labels: WORKER, spec: spec(0) }));
+  const { preview } = await pool.changeSets.plan(changes, pool.admin);
+  const losses = preview?.actions.filter(({ weight }) => weight === Weight.DATA_LOSS);
+  deepStrictEqual(losses?.flatMap(({ machines }) => machines).sort(), machines.sort());
+});
+
+Deno.test("a cancellation is refused while git would remove a listed machine again", async () => {
+  for (const spec of [{ allowDestructive: true, suspended: true }, { allowDestructive: false }]) {
+    await using pool = await startPool();
+    const annotations = { [ANNOTATION_MANAGED_BY_GITOPS]: "git source fleet" };
+    await putResource(pool.state, MachineSet, {
+      id: "a-workers",
+      labels: WORKER,
+      annotations,
+      spec: {},
+    });
+    await putResource(pool.state, GitSource, { id: "fleet", spec: { allowDestructive: true } });
+    await pool.edit(3, { phase: "tearingDown" });
+    await rejects(keep(pool.on(3)), /source pause fleet/);
+    await putResource(pool.state, GitSource, { id: "fleet", spec });
+    strictEqual(await pool.reconcile(() => keep(pool.on(3))), "0: 1 2 3");
+  }
 });

@@ -34,7 +34,7 @@ import { createFilteredView, readRef } from "../../view/filtered_view.ts";
 import type { Requester } from "../../view/preview/trial.ts";
 import type { Expansion } from "./expansion.ts";
 import { expandRevert } from "./revert.ts";
-import { planScaling } from "./scale.ts";
+import { keepsControlPlane, planScaling } from "./scale.ts";
 import { readClusterFacts, readInventory } from "./scale_facts.ts";
 import { expandUpgrade } from "./upgrade.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
@@ -97,8 +97,10 @@ async function expand(
   const words = operation.value.add;
   const add = words.every(parseMachineId) ? words : findByName(await inventory(), words);
   const facts = readClusterFacts(state, cluster, clock.nowMs());
+  const changes = await planScaling(facts, { ...operation.value, add }, inventory);
   return {
-    changes: await planScaling(facts, { ...operation.value, add }, inventory),
+    changes,
+    precondition: keepsControlPlane(state, facts, changes),
     // Nobody reads the autoscaler's plan. The controllers still hold a machine that has a risk.
     isForced: operation.value.autoscaleBy !== undefined,
   };
@@ -124,7 +126,7 @@ function isValid({ resources }: ChangePlan): boolean {
 async function runOnce(
   { changeSets }: RunOptions,
   { dryRun, fingerprint, acceptRisks }: RunRequest,
-  { changes: own, notes = [], isForced = false, accepts, check }: Expansion,
+  { changes: own, notes = [], isForced = false, accepts, check, precondition }: Expansion,
   requester: Requester,
 ): Promise<ApplyChangesReply> {
   const withAcknowledgements = (
@@ -140,9 +142,11 @@ async function runOnce(
     if (dryRun) plan = await changeSets.plan(changes, requester);
   }
   if (isForced && plan?.preview !== undefined && isValid(plan)) plan.preview.problems = [];
-  const reply = dryRun
-    ? create(ApplyChangesReplySchema, { plan })
-    : await changeSets.apply(changes, requester, isForced ? { force: true } : { fingerprint });
+  const reply = dryRun ? create(ApplyChangesReplySchema, { plan }) : await changeSets.apply(
+    changes,
+    { ...requester, ...precondition && { precondition } },
+    isForced ? { force: true } : { fingerprint },
+  );
   const ref = reply.plan?.resources[0]?.ref;
   reply.plan?.preview?.actions.push(
     ...notes.map((note) => create(ActionSchema, { ...note, isWarning: note.weight === undefined })),

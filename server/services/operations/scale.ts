@@ -7,7 +7,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { parseMachineId } from "../../../lib/base/ids.ts";
 import { nodesOf, type SetMember } from "../../../controllers/clusters/allocation/members.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
-import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
+import { draftOf, newMetadata, type StateView } from "../../../lib/cosi/typed.ts";
 import type { ScaleOperation } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../../proto/gen/omni/specs_pb.ts";
@@ -264,4 +264,26 @@ export async function planScaling(
     ...moving(scaling, set, move),
     ...removing(scaling, remove, add.size > 0 ? set : undefined),
   ];
+}
+
+/** Returns a check that no other client has removed the control planes that these changes keep. */
+export function keepsControlPlane(
+  state: StateView,
+  { cluster, members }: ClusterFacts,
+  changes: readonly Change[],
+): () => void {
+  const deleted = new Set(changes.map(({ ref }) => ref?.id));
+  const planes = nodesOf(members).filter((node) =>
+    isControlPlane(node) && node.phase === "running"
+  );
+  const kept = planes.filter(({ id }) => !deleted.has(id));
+  return () => {
+    // Changes that keep none add a new one.
+    if (kept.length === 0 || kept.length === planes.length) return;
+    if (kept.some((node) => state.peek(node)?.metadata.phase === "running")) return;
+    throw new CodedError(
+      "aborted",
+      `Cannot scale cluster "${cluster.metadata.id}": its other control planes were removed meanwhile`,
+    );
+  };
 }
