@@ -215,7 +215,7 @@ async function operate(site: Site): Promise<void> {
   await expectOutput(
     site,
     `machine replace ${replaced.uuid} --cancel`,
-    /has joined its set already/,
+    /has taken its place, and is drained and wiped/,
   );
   await waiting;
   await expectOutput(site, "cluster resume", /^cluster one: /);
