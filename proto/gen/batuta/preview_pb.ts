@@ -244,7 +244,7 @@ export type Action = Message<"batuta.view.v1.Action"> & {
   weight: Weight;
 
   /**
-   * IDs of the first 100 machines, in rollout order if there is one.
+   * IDs of the first 100 machines, or all for a data loss, in rollout order if there is one.
    *
    * @generated from field: repeated string machines = 4;
    */
