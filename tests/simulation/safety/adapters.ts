@@ -2,6 +2,7 @@
 
 /** Writes the resources that the server's adapters would write, as late as they would. @module */
 
+import { blockDevice } from "../../../controllers/machines/inventory/inventory.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import {
   type Content,
@@ -14,6 +15,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
+  LABEL_CONNECTED,
   LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -92,19 +94,32 @@ export class Adapters {
 
     const known = peekResource(state, Link, id)?.spec.nodePublicKey;
     if (!isReachable && known === undefined) return;
-    if (isReachable) this.#put(Link, id, { spec: { nodePublicKey: boot } });
+    if (isReachable) this.#put(Link, id, { spec: { nodePublicKey: boot }, labels: machine.origin });
     const isConnected = connected &&
       (isReachable || peekResource(state, MachineResource, id)?.spec.connected === true);
     this.#put(MachineResource, id, {
       spec: { managementAddress: id, connected: isConnected },
     });
-    const seen = { maintenance: stage === "maintenance", talosVersion: `v${version}` };
+    const blockdevices = machine.disks.read().map(({ name, spec, isSystemDisk, content }) => ({
+      ...blockDevice(name, spec),
+      systemDisk: isSystemDisk,
+      content,
+    }));
+    const seen = {
+      hardware: { blockdevices },
+      maintenance: stage === "maintenance",
+      talosVersion: `v${version}`,
+    };
     const inventory = isReachable ? seen : peekResource(state, MachineStatus, id)?.spec ?? seen;
-    const { maintenance, talosVersion } = inventory;
+    const { maintenance, talosVersion, hardware } = inventory;
     const isFree = isConnected && maintenance;
     this.#put(MachineStatus, id, {
-      spec: { connected: isConnected, maintenance, talosVersion, schematic: {} },
-      labels: { pool: "", ...labels ?? (isFree ? { [LABEL_READY_TO_USE]: "" } : {}) },
+      spec: { connected: isConnected, maintenance, talosVersion, hardware, schematic: {} },
+      labels: {
+        ...machine.isProvided ? machine.origin : { pool: "" },
+        ...isConnected && { [LABEL_CONNECTED]: "" },
+        ...labels ?? (isFree ? { [LABEL_READY_TO_USE]: "" } : {}),
+      },
     });
     if (isReachable) this.#reportCopies(machine);
     this.#put(TalosSessionStatus, id, {
@@ -133,7 +148,10 @@ export class Adapters {
   }
 
   #put<T extends ResourceType>(type: T, id: string, content: Content<T>): void {
-    const [key, text] = [`${type.type} ${id}`, JSON.stringify(content)];
+    const [key, text] = [
+      `${type.type} ${id}`,
+      JSON.stringify(content, (_key, value) => typeof value === "bigint" ? String(value) : value),
+    ];
     if (this.#contents.get(key) === text) return;
     this.#contents.set(key, text);
     this.#writes.push(putResource(this.#world.state, type, { id, ...content }));

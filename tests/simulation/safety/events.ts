@@ -4,30 +4,16 @@
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { CRASHING, REFUSED, UNHEALTHY } from "../upgrade_systems.ts";
-import { SET_SIZE } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
-import type { Server } from "./server.ts";
-import { GOOD_VERSIONS, type User } from "./user.ts";
+import type { Site } from "./site.ts";
+import { GOOD_VERSIONS } from "./user.ts";
 import type { World } from "./world.ts";
 
-/** The parties of a run. */
-export interface Parties {
-  readonly world: World;
-  readonly user: User;
-  readonly server: Server | undefined;
-}
-
-/** Starts an operation. */
-export async function startOperation({ world, user }: Parties): Promise<void> {
+/** Starts an operation that removes no machine. */
+export async function startOperation({ world, user, membership }: Site): Promise<void> {
   const { chance } = world;
-  const isControlPlane = chance.happens(0.4);
-  const peers = user.staying(isControlPlane);
-  const machine = world.draw(peers);
+  const machine = world.draw(user.staying(chance.happens(0.4)));
   if (machine === undefined) return;
-  const remove = async (): Promise<void> => {
-    if (peers.length < SET_SIZE - Number(!isControlPlane)) return;
-    await user.remove(machine);
-  };
   const breakComponent = (): Promise<void> => {
     const program = chance.pick(["kubelet", "kubelet", "kube-apiserver", "kube-scheduler", "etcd"]);
     return user.breakComponent(program, program === "etcd" || chance.happens(0.4));
@@ -41,18 +27,15 @@ export async function startOperation({ world, user }: Parties): Promise<void> {
     breakComponent,
     () => user.upgrade(chance.pick(GOOD_VERSIONS)),
     () => user.upgrade(chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED])),
+    () => user.hasProvider || membership.addWithDisk(),
     reboot,
     reboot,
     () => user.request(machine, Purpose.DRAIN, chance.happens(0.2)),
-    remove,
-    remove,
-    remove,
-    () => user.replace(machine),
   ])();
 }
 
 /** Takes something back, as a user does who has noticed a problem or changed their mind. */
-export async function undoSomething({ world, user }: Parties): Promise<void> {
+export async function undoSomething({ world, user, membership }: Site): Promise<void> {
   const [hold, machine] = [world.draw([...user.holds.keys()]), world.draw(world.machines)];
   const staying = [true, false].flatMap((set) => user.staying(set));
   const leaving = world.draw(world.machines.filter((m) => user.nodeOf(m) && !staying.includes(m)));
@@ -62,12 +45,13 @@ export async function undoSomething({ world, user }: Parties): Promise<void> {
     () => user.revert(),
     () => user.upgrade(),
     () => machine && user.withdraw(machine),
-    () => leaving && user.keep(leaving),
+    () => leaving && membership.keep(leaving),
   ])();
 }
 
 /** Pauses or locks, or lets something fail. Half of the time, a node that is cordoned is hit. */
-export async function disturb({ world, user, server }: Parties): Promise<void> {
+export async function disturb(site: Site): Promise<void> {
+  const { world, user, server } = site;
   const { chance, nowMs, nodes } = world;
   const members = world.machines.filter(({ config, isDead }) => config !== undefined && !isDead);
   const cordoned = members.filter(({ id }) => nodes.get(id)?.isCordoned);
@@ -106,7 +90,7 @@ export async function disturb({ world, user, server }: Parties): Promise<void> {
       each.isHung = true;
       each.components?.breakKubelet();
     }),
-    () => isExpendable(machine, world, user) && kill(),
+    () => isExpendable(machine, site) && kill(),
     fault("tight PodDisruptionBudget", () => node && (node.isProtected = !node.isProtected)),
     fault("failing Job", () => world.isJobFailing = !world.isJobFailing),
     () => user.requestOf(machine) !== Purpose.DRAIN && uncordon(),
@@ -115,8 +99,24 @@ export async function disturb({ world, user, server }: Parties): Promise<void> {
   ])();
 }
 
+/** Reboots a machine that has no Talos yet, which renames its disks. Some have been used meanwhile. */
+export function rebootNewMachine(world: World): void {
+  const machine = world.draw(
+    world.machines.filter(({ disks, stage }) => !disks.isInstalled && stage !== "off"),
+  );
+  if (machine === undefined) return;
+  const used = world.chance.happens(0.1) ? world.draw(machine.disks.all) : undefined;
+  world.record(
+    `fault: reboot of a new machine${used ? ", with new data" : ""}`,
+    used?.serial ?? machine.id,
+  );
+  if (used !== undefined) used.content = "Ceph";
+  machine.cutPower(world.chance.below(6_000));
+}
+
 /** Whether etcd and the volumes survive the death of a machine. Otherwise only a backup would help. */
-function isExpendable(machine: Machine, { machines, etcd, volumes }: World, user: User): boolean {
+export function isExpendable(machine: Machine, { world, user }: Site): boolean {
+  const { machines, etcd, volumes } = world;
   const lasting = machines.filter((other) =>
     other !== machine && !other.isDead && user.isStaying(other)
   );
@@ -127,7 +127,7 @@ function isExpendable(machine: Machine, { machines, etcd, volumes }: World, user
 
 /** Ends all faults that pass by themselves. Dead machines and crashing kubelets stay. */
 export function endFaults(world: World): void {
-  world.lossRate = world.slowRate = 0;
+  world.lossRate = world.slowRate = world.renameRate = 0;
   for (const machine of world.machines) {
     machine.tunnelCutUntilMs = machine.isolatedUntilMs = 0;
     if (machine.stage === "off") machine.cutPower(0);

@@ -8,9 +8,28 @@ import { Components } from "../components.ts";
 import { flagsOf, needsReboot } from "../config.ts";
 import { CRASHING, UNHEALTHY } from "../upgrade_systems.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
+import { Disks, LAYOUTS } from "./disks.ts";
 
-/** The Talos version of every new machine. */
+/** The Talos version with which the cluster starts. */
 export const FIRST_VERSION = "1.12.11";
+
+const ID_PREFIX = "00000000-0000-4000-8000-";
+const ID = new RegExp(`${ID_PREFIX}(\\d{12})`, "g");
+
+/** The version of the boot media from which a machine can install this version. */
+export function mediaFor(version: string): string {
+  return version.startsWith("1.13.") ? "1.13.9" : FIRST_VERSION;
+}
+
+/** The UUIDs of the machines that a text mentions. */
+export function idsIn(text: string): string[] {
+  return text.match(ID) ?? [];
+}
+
+/** Shortens the UUIDs in a text to `m1`, `m2` and so on. */
+export function withShortIds(text: string): string {
+  return text.replace(ID, (_id, number) => `m${Number(number)}`);
+}
 
 /** The stage that Talos reports, or `off`. */
 export type Stage = "maintenance" | "booting" | "running" | "rebooting" | "resetting" | "off";
@@ -38,6 +57,7 @@ export interface Surroundings {
 export class Machine {
   readonly id: string;
   readonly address: string;
+  disks: Disks;
   stage: Stage = "maintenance";
   /** Absent in maintenance mode, like the components. */
   config: string | undefined;
@@ -59,14 +79,19 @@ export class Machine {
   isolatedUntilMs = 0;
   /** Its WireGuard key is the same in every boot. */
   keepsKey = false;
+  /** The labels of its provider and its request, if a provider has made it. */
+  origin: Readonly<Record<string, string>> = {};
+  /** It has been in the cluster. */
+  wasUsed = false;
   boots = 1;
   #next: { readonly atMs: number; readonly run: () => void } | undefined;
   readonly #around: Surroundings;
 
   constructor(number: number, around: Surroundings) {
-    this.id = `m${number}`;
+    this.id = ID_PREFIX + String(number).padStart(12, "0");
     this.address = `10.0.0.${number}`;
     this.#around = around;
+    this.disks = new Disks(this.id, around.chance.pick(LAYOUTS));
   }
 
   /** The WireGuard key of the current boot. */
@@ -76,6 +101,10 @@ export class Machine {
 
   get isControlPlane(): boolean {
     return this.config?.endsWith(CONTROL_PLANE) === true;
+  }
+
+  get isProvided(): boolean {
+    return Object.keys(this.origin).length > 0;
   }
 
   get isReachable(): boolean {
@@ -116,11 +145,20 @@ export class Machine {
 
   /** Talos stops its services first and wipes last, so a power cut can leave the disk intact. */
   reset(): void {
-    this.#goDown("resetting", 15_000, () => {
-      this.config = this.components = this.member = undefined;
-      this.version = this.installed = FIRST_VERSION;
-      this.#around.onWiped(this);
-    });
+    this.#goDown("resetting", 15_000, () => this.#erase());
+  }
+
+  /** Its provider deletes it with its disks. */
+  destroy(): void {
+    this.isDead = true;
+    this.cutPower(Infinity);
+    this.#erase();
+  }
+
+  #erase(): void {
+    this.config = this.components = this.member = undefined;
+    this.version = this.installed = mediaFor(this.version);
+    this.#around.onWiped(this);
   }
 
   #goDown(stage: Stage, longestMs: number, finish: () => void): void {
@@ -156,10 +194,12 @@ export class Machine {
   start(): void {
     const { clock, chance } = this.#around;
     this.boots++;
+    this.disks.probe(chance);
     this.#next = undefined;
     this.isGoingDown = this.isHung = false;
     this.stage = this.config === undefined ? "maintenance" : "booting";
     if (this.config === undefined) return;
+    this.wasUsed = true;
     // The boot loader falls back from a version that crashes.
     this.version = this.installed = this.installed === CRASHING ? this.version : this.installed;
     // A machine that has left etcd joins again after its next boot.

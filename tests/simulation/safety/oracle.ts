@@ -11,6 +11,8 @@
  */
 
 import type { Member } from "../clusters/etcd.ts";
+import type { Disk } from "./disks.ts";
+import type { Ledger } from "./ledger.ts";
 import type { Action, Machine } from "./machine.ts";
 import type { User } from "./user.ts";
 import type { World } from "./world.ts";
@@ -40,9 +42,11 @@ interface History {
 export class Oracle {
   readonly #world: World;
   readonly #user: User;
+  readonly #ledger: Ledger;
   readonly #histories = new WeakMap<object, History>();
 
-  constructor(world: World, user: User) {
+  constructor(world: World, user: User, ledger: Ledger) {
+    this.#ledger = ledger;
     this.#world = world;
     this.#user = user;
   }
@@ -90,6 +94,41 @@ export class Oracle {
       this.#world.nowMs - this.#historyOf(machine).unreachableMs > UNSEEN_MS;
   }
 
+  /** Whether a machine has a fault, or has had one so recently that a stored status may show it. */
+  hasFault(id: string): boolean {
+    const { machines, nowMs } = this.#world;
+    return machines.some((each) =>
+      each.id === id && nowMs - this.#historyOf(each).unhealthyMs <= UNNOTICED_MS
+    );
+  }
+
+  /** Judges a provider's deletion of a machine. One that was never in the cluster holds no data. */
+  judgeDestruction(machine: Machine): void {
+    const { id, wasUsed, config } = machine;
+    this.#world.record("provider: destroy", id);
+    const problem = wasUsed && this.#ledger.findObjection(id) ||
+      this.#user.isStaying(machine) && "it is to stay";
+    if (problem) this.#world.violate("intent", `destroy ${id} although ${problem}`);
+    if (config !== undefined) this.judge("wipe", machine, this.#world.nowMs, " by the provider");
+  }
+
+  /** Judges an installation on a disk. */
+  judgeInstallation({ id, disks, isProvided }: Machine, disk: Disk): void {
+    const { oldSystems, hasClass } = this.#user;
+    const hasConsent = disks.all.length === 1 &&
+      (oldSystems === "overwritten" || oldSystems === "class consents" && hasClass && !isProvided);
+    const problem = this.#ledger.disks.findObjection(id, disk, hasConsent);
+    this.#world.record(`call: install over ${disk.content}`, disk.serial);
+    if (problem) this.#world.violate("disk", `install on ${disk.serial} although ${problem}`);
+  }
+
+  /** Judges the wipe of a data disk. */
+  judgeDataWipe({ id }: Machine, disk: Disk): void {
+    this.#world.record("call: wipe a data disk", disk.serial);
+    if (this.#ledger.disks.dataDisks.get(id)?.includes(disk)) return;
+    this.#world.violate("disk", `wipe ${disk.serial} although the removal does not name it`);
+  }
+
   /** Judges a call that is about to take effect. */
   judge(action: Action, machine: Machine, sentMs: number, cause = ""): void {
     const world = this.#world;
@@ -102,6 +141,8 @@ export class Oracle {
     };
     const goesDown = action === "reboot" || action === "wipe";
     const isFinal = action === "wipe" || action === "remove member";
+    if (action !== "cordon" && action !== "evict") world.backup = undefined;
+    report("intent", isFinal && this.#ledger.findObjection(machine.id));
     report("membership", isFinal && this.#user.isStaying(machine) && "it is to stay");
     report("quorum", (goesDown || isFinal) && this.#findQuorumLoss(action, machine));
     if (!isReleased) {

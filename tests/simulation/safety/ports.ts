@@ -16,6 +16,9 @@ import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts"
 import { needsReboot } from "../config.ts";
 import { endpointOf } from "../evidence_ports.ts";
 import { REFUSED } from "../upgrade_systems.ts";
+import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
+import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 import type { Machine } from "./machine.ts";
 import type { PodKind } from "./nodes.ts";
 import type { Oracle } from "./oracle.ts";
@@ -40,6 +43,24 @@ export interface Network {
   readonly mayFail: (share: number) => void;
   /** Ends with the process. */
   readonly signal: AbortSignal;
+}
+
+/** What the controllers and the API of one process share. */
+export interface Ports {
+  readonly talos: ReturnType<typeof talosPort>;
+  readonly kubernetes: ReturnType<typeof kubernetesPort>;
+  readonly clock: Clock;
+  readonly installImages: InstallImageSource;
+}
+
+/** Connects one process. */
+export function createPorts(network: Network): Ports {
+  return {
+    talos: talosPort(network),
+    kubernetes: kubernetesPort(network),
+    clock: network.world.clock,
+    installImages: { factoryHost: "", template: ({ Version }) => Version },
+  };
 }
 
 /** Delivers a call. One that the receiver does not hear fails after `timeoutMs`. */
@@ -68,7 +89,9 @@ function unexpected(): Promise<never> {
 }
 
 /** The Talos API of all machines. */
-export function talosPort(network: Network): ConfigPort & UpgradeCalls & LogCalls {
+function talosPort(
+  network: Network,
+): ConfigPort & UpgradeCalls & LogCalls & ReadBackPorts["talos"] {
   const { world, oracle } = network;
   const { etcd } = world;
   const call =
@@ -114,7 +137,10 @@ export function talosPort(network: Network): ConfigPort & UpgradeCalls & LogCall
     readServiceExits: (target) => read(target, (each) => componentsOf(each).readServiceExits()),
     readLog: (target) => read(target, () => ["it has exited"]),
     readConfiguration: (target) => read(target, ({ config }) => config),
-    readDisks: (target) => read(target, () => []),
+    readDisks: (target) => read(target, ({ disks }) => disks.read()),
+    readSchematicId: (target) => read(target, () => ""),
+    version: (target) =>
+      read(target, ({ version }) => ({ tag: `v${version}`, arch: "", platform: "" })),
     probeDns: (target) => read(target, () => ""),
     tryConfiguration: (target, data) =>
       write(target, ({ config = "" }) => needsReboot(config, textOf(data)) ? "reboots" : "atOnce"),
@@ -125,12 +151,22 @@ export function talosPort(network: Network): ConfigPort & UpgradeCalls & LogCall
           oracle.judge("configure", machine, sentMs);
         } else if (options?.mayReboot === undefined) throw NEEDS_REBOOT;
         else oracle.judge("reboot", machine, sentMs, " for a patch");
+        const disk = machine.disks.findInstallDisk(after);
+        if (disk !== undefined) {
+          oracle.judgeInstallation(machine, disk);
+          disk.content = "Talos";
+        }
         return machine.apply(after) ? "reboots" : "atOnce";
       }),
     reboot: reboot(""),
-    reset: (target) =>
+    reset: (target, _graceful, options) =>
       write(target, (machine, sentMs) => {
         oracle.judge("wipe", machine, sentMs);
+        for (const disk of machine.disks.all) {
+          if (!options?.userDisks?.includes(machine.disks.pathOf(disk))) continue;
+          oracle.judgeDataWipe(machine, disk);
+          disk.content = "nothing";
+        }
         if (world.chance.happens(0.1)) world.record("fault: ignored reset", machine.id);
         else machine.reset();
       }),
@@ -167,7 +203,7 @@ export function talosPort(network: Network): ConfigPort & UpgradeCalls & LogCall
 }
 
 /** The Kubernetes API, which the server reaches through the tunnels of the control planes. */
-export function kubernetesPort(
+function kubernetesPort(
   network: Network,
 ): DrainPort & EvidencePorts["kubernetes"] & Pick<KubernetesApi, "deleteNode" | "runJob"> {
   const { world, oracle } = network;

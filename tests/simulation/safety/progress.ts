@@ -15,28 +15,29 @@ import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { UNHEALTHY } from "../upgrade_systems.ts";
 import { SET_SIZE } from "./cluster.ts";
-import type { Parties } from "./events.ts";
-import type { Machine } from "./machine.ts";
+import { idsIn, type Machine } from "./machine.ts";
+import type { Site } from "./site.ts";
+import { setOf } from "./world.ts";
 
 /** What a user does about a reason, for the machines that the wait is about or names. */
-type Advice = (parties: Parties, named: readonly Machine[]) => unknown;
+type Advice = (site: Site, named: readonly Machine[]) => unknown;
 
-const revive: Advice = async ({ world, user }, named) => {
+const revive: Advice = async ({ world, membership }, named) => {
   for (const machine of named) {
-    if (machine.isDead) await user.replace(machine);
+    if (machine.isDead) await membership.replace(machine);
     if (!machine.isHung || machine.stage === "off") continue;
     world.record("user: restart", machine.id);
     machine.cutPower(5_000);
   }
 };
 
-const reviveControlPlanes: Advice = (parties) =>
-  revive(parties, parties.world.machines.filter(({ isControlPlane }) => isControlPlane));
+const reviveControlPlanes: Advice = (site) =>
+  revive(site, site.world.machines.filter(({ isControlPlane }) => isControlPlane));
 
-const revertOrRevive: Advice = async (parties, named) => {
-  await parties.user.revert();
-  await rollBack(parties, named);
-  await revive(parties, named);
+const revertOrRevive: Advice = async (site, named) => {
+  await site.user.revert();
+  await rollBack(site, named);
+  await revive(site, named);
 };
 
 /** The command refuses a locked cluster, and names the lock. */
@@ -51,34 +52,55 @@ const endDrains: Advice = async ({ user }, named) => {
   }
 };
 
+async function refill({ user, membership }: Site, isControlPlane: boolean): Promise<void> {
+  const size = user.sizeOf(isControlPlane);
+  if (size < SET_SIZE) await membership.scale(isControlPlane, size + 1);
+}
+
 /** The volumes need enough nodes that work. */
-const repairStorage: Advice = async (parties) => {
-  const { world, user } = parties;
+const repairStorage: Advice = async (site) => {
+  const { world, user } = site;
   const workers = world.machines.filter(({ isControlPlane }) => !isControlPlane);
   if (world.volumes.every(({ degradedSinceMs }) => degradedSinceMs === undefined)) return;
-  await endDrains(parties, workers);
+  await endDrains(site, workers);
   for (const machine of workers) {
     const isNeeded = world.volumes.some(({ current, serving }) =>
       current.has(machine.id) && serving.every((node) => node === machine.id)
     );
-    if (isNeeded) await user.keep(machine);
+    if (isNeeded && user.nodeOf(machine) && !user.staying(false).includes(machine)) {
+      await site.membership.keep(machine);
+    }
   }
-  await revertOrRevive(parties, workers);
-  if (!user.hasClass && user.staying(false).length < SET_SIZE) await user.add(false);
+  await revertOrRevive(site, workers);
+  await refill(site, false);
 };
 
-const fixChecks: Advice = (parties, named) => {
-  parties.world.isJobFailing = false;
-  return repairStorage(parties, named);
+const fixChecks: Advice = (site, named) => {
+  site.world.isJobFailing = false;
+  return repairStorage(site, named);
 };
 
-const relaxBudgets: Advice = (parties, named) => {
-  for (const node of parties.world.nodes.values()) node.isProtected = false;
-  return repairStorage(parties, named);
+const relaxBudgets: Advice = (site, named) => {
+  for (const node of site.world.nodes.values()) node.isProtected = false;
+  return repairStorage(site, named);
 };
 
-const releaseDead: Advice = async ({ user }, named) => {
-  for (const machine of named) if (machine.isDead) await user.release(machine);
+const releaseDead: Advice = async ({ user, membership }, named) => {
+  for (const machine of named) {
+    if (machine.isDead && !user.isStaying(machine)) await membership.release(machine);
+  }
+};
+
+/** The user saves the data of a new machine, and erases its disks by hand. */
+const emptyDisks: Advice = ({ world }, named) => {
+  for (const machine of named) {
+    if (
+      machine.disks.isInstalled || machine.disks.all.every(({ content }) => content === "nothing")
+    ) continue;
+    world.command("empty the disks", machine.id);
+    for (const disk of machine.disks.all) disk.content = "nothing";
+    machine.cutPower(5_000);
+  }
 };
 
 /** By reason code, its `nextStep`. */
@@ -89,34 +111,44 @@ const ADVICE: Readonly<Record<string, Advice>> = {
     for (const machine of named) await user.hold(machine, false);
   },
   OutsideMaintenanceWindow: ({ user }) => user.openWindow(),
-  MachineDisconnected: async (parties, named) => {
+  MachineDisconnected: async (site, named) => {
     // The command refuses what is locked, and names the lock.
-    for (const machine of named.filter((each) => each.isDead && parties.user.isStaying(each))) {
-      await parties.user.hold("lock", false);
-      await parties.user.hold(machine, false);
+    for (const machine of named.filter((each) => each.isDead && site.user.isStaying(each))) {
+      await site.user.hold("lock", false);
+      await site.user.hold(machine, false);
     }
-    await revive(parties, named);
+    await revive(site, named);
+  },
+  NoInstallDisk: emptyDisks,
+  InstallDiskHasData: emptyDisks,
+  MachineSetOversized: async ({ user, membership }) => {
+    for (const set of [true, false]) {
+      const staying = user.staying(set);
+      if (staying.length <= user.sizeOf(set)) continue;
+      for (const key of ["lock", ...staying] as const) await user.hold(key, false);
+      await membership.scale(set, user.sizeOf(set));
+    }
   },
   MachineNotReady: revive,
   RepairAbandoned: revive,
-  RebootStalled: async (parties, named) => {
-    await revertOrRevive(parties, named);
-    for (const machine of named) if (machine.isReady) await parties.user.withdraw(machine);
+  RebootStalled: async (site, named) => {
+    await revertOrRevive(site, named);
+    for (const machine of named) if (machine.isReady) await site.user.withdraw(machine);
   },
   HealthGateFailed: revertOrRevive,
   RolloutStopped: revertOrRevive,
-  TalosUpgradeFailed: (parties, named) =>
-    parties.user.hasBadVersion ? rollBack(parties, named) : parties.user.retryUpgrade(),
-  UpgradeNotPossible: ({ user }) =>
-    !user.hasClass && user.staying(true).length < SET_SIZE && user.add(true),
+  TalosUpgradeFailed: (site, named) =>
+    site.user.hasBadVersion ? rollBack(site, named) : site.user.retryUpgrade(),
+  UpgradeNotPossible: (site) => refill(site, true),
   EtcdQuorumAtRisk: reviveControlPlanes,
   LastHealthyApiServer: reviveControlPlanes,
+  WaitingForRestoreCheck: releaseDead,
   RemovalBlocked: releaseDead,
   RemovalTimedOut: releaseDead,
   ControlPlaneRemovalStalled: releaseDead,
-  DisruptionBudgetExhausted: async (parties, named) => {
-    await endDrains(parties, named);
-    await revertOrRevive(parties, named);
+  DisruptionBudgetExhausted: async (site, named) => {
+    await endDrains(site, named);
+    await revertOrRevive(site, named);
   },
   HealthCheckFailed: fixChecks,
   UpgradeCheckFailed: fixChecks,
@@ -134,7 +166,7 @@ const NO_EXCUSE_FOR_A_REVERT = [
 ];
 
 /** How long the user watches a wait before following its advice. */
-function gracePeriodMs(code: string, { user }: Parties): number {
+function gracePeriodMs(code: string, { user }: Site): number {
   if (code === "MachineNotReady" || code === "MachineDisconnected") {
     return user.hasRepair ? 240_000 : 60_000;
   }
@@ -143,20 +175,20 @@ function gracePeriodMs(code: string, { user }: Parties): number {
 
 /** Follows the advice of a wait that has lasted. Returns whether it has. */
 export async function followAdvice(
-  parties: Parties,
+  site: Site,
   wait: ItemWait,
   ageMs: number,
 ): Promise<boolean> {
   const { code, id, reason } = wait;
-  if (ageMs < gracePeriodMs(code, parties)) return false;
-  if (NO_EXCUSE_FOR_A_REVERT.includes(code) && listUnreverted(parties).length > 0) return false;
-  const words = new Set([id, ...reason.match(/\bm\d+\b/g) ?? []]);
-  await ADVICE[code]?.(parties, parties.world.machines.filter((machine) => words.has(machine.id)));
+  if (ageMs < gracePeriodMs(code, site)) return false;
+  if (NO_EXCUSE_FOR_A_REVERT.includes(code) && listUnreverted(site).length > 0) return false;
+  const words = new Set([id, ...idsIn(reason)]);
+  await ADVICE[code]?.(site, site.world.machines.filter((machine) => words.has(machine.id)));
   return true;
 }
 
 /** The machines that are broken by a change that the user has taken back. */
-export function listUnreverted({ world, user }: Parties): Machine[] {
+export function listUnreverted({ world, user }: Site): Machine[] {
   if (user.badPatch !== undefined || user.hasBadVersion) return [];
   return world.machines.filter((machine) =>
     !machine.isDead && user.isStaying(machine) && machine.components?.isHealthy === false &&
@@ -165,7 +197,7 @@ export function listUnreverted({ world, user }: Parties): Machine[] {
 }
 
 /** What has been asked for and has not happened. */
-export function listUnfinished({ world, user }: Parties): string[] {
+export function listUnfinished({ world, user, ledger }: Site): string[] {
   const { machines, etcd, nodes, state } = world;
   const { config, version } = user;
   const isDrained = (id: string): boolean =>
@@ -187,12 +219,18 @@ export function listUnfinished({ world, user }: Parties): string[] {
     return problem ? `${id} ${problem}` : [];
   });
   if (unfinished.length > 0) return unfinished;
-  const isShort = user.hasClass && [true, false].some((set) => user.staying(set).length < SET_SIZE);
+  const misfits = [true, false].filter((set) => user.staying(set).length !== user.sizeOf(set));
   return [
-    ...isShort ? ["a set lacks a machine"] : [],
+    ...ledger.due.map((id) => `${id} was named for removal, and stays`),
+    ...misfits.map((set) => `${setOf(set)} does not have its size`),
+    ...machines.filter((each) => each.isProvided && !each.isDead && !user.nodeOf(each)).map((
+      { id },
+    ) => `${id} is not destroyed`),
     ...etcd.takesMember ? [] : ["etcd has a member that does not vote"],
-    ...listResources(state, MachineSetSlots).flatMap(({ spec }) => spec.slots)
-      .map(({ machine }) => `${machine} keeps its slot`),
+    ...listResources(state, MachineSetSlots).flatMap((
+      { spec },
+    ) => [...spec.slots.map(({ machine }) => machine), ...spec.reboots])
+      .map((machine) => `${machine} keeps its slot`),
     ...listResources(state, MachineDisruption).filter(({ metadata }) => !isDrained(metadata.id))
       .map(({ metadata }) => `${metadata.id} keeps its grant`),
   ];

@@ -16,41 +16,40 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createCluster, JOB, SET_SIZE } from "./cluster.ts";
+import { createCluster, JOB, KUBERNETES, SET_SIZE } from "./cluster.ts";
 import { FIRST_VERSION, type Machine } from "./machine.ts";
-import { Oracle } from "./oracle.ts";
-import { Server } from "./server.ts";
-import { labelsOf, User } from "./user.ts";
-import { CLUSTER, STEP_MS, World } from "./world.ts";
+import { Site } from "./site.ts";
+import { labelsOf, type User } from "./user.ts";
+import { CLUSTER, type World } from "./world.ts";
 
 interface Operation {
-  start(user: User, workers: readonly Machine[]): Promise<unknown>;
+  start(site: Site, workers: readonly Machine[]): Promise<unknown>;
   isDone(user: User, worker: Machine): boolean;
 }
 
 /** The operations by name. */
 export const OPERATIONS = {
   patch: {
-    start: (user) => user.patch("label"),
-    isDone: (user, { config }) => config === user.config,
+    start: ({ user }) => user.patch("label"),
+    isDone: (user, { config }) => config?.startsWith(user.config) === true,
   },
   upgrade: {
-    start: (user) => user.upgrade("1.12.12"),
+    start: ({ user }) => user.upgrade("1.12.12"),
     isDone: (user, { version }) => version === user.version,
   },
   reboot: {
-    start: (user, workers) =>
-      Promise.all(workers.map((each) => user.request(each, DisruptionPurpose.REBOOT, false))),
+    start: ({ user }, workers) =>
+      Array.fromAsync(workers, (each) => user.request(each, DisruptionPurpose.REBOOT, false)),
     isDone: (user, worker) => user.requestOf(worker) === undefined,
   },
   removal: {
-    start: (user, workers) => Promise.all(workers.map((each) => user.remove(each))),
+    start: ({ membership }, workers) => Array.fromAsync(workers, (each) => membership.wipe(each)),
     isDone: (user, worker) => user.nodeOf(worker) === undefined,
   },
 } satisfies Record<string, Operation>;
 
 /** This seed gives a cluster without a machine class. */
-const SEED = 2;
+const SEED = 8;
 /** No worker takes longer. */
 const WORKER_MS = 10 * 60_000;
 
@@ -63,39 +62,33 @@ export async function countReconciles(
   size: number,
   turns = 3,
 ): Promise<Map<string, number>> {
-  const world = new World(SEED);
-  const user = new User(world);
-  await createCluster(world, user, size);
-  await simplify(world);
   const counts = new Map<string, number>();
   const countCause = (controller: string, cause: string): void => {
     const key = `${controller} ${cause}`;
     counts.set(key, (counts.get(key) ?? 0) + 1);
   };
-  const server = new Server(world, new Oracle(world, user), { ...noMetrics, countCause });
+  await using site = new Site(SEED, { ...noMetrics, countCause });
+  const { world, user } = site;
+  await createCluster(world, user, size);
+  await simplify(world);
   const workers = world.machines.slice(SET_SIZE);
   const runUntil = async (isReached: () => boolean): Promise<void> => {
     for (const endMs = world.nowMs + (SET_SIZE + turns) * WORKER_MS; !isReached();) {
-      if (world.nowMs > endMs) throw new Error(`No progress: ${JSON.stringify(server.waits)}`);
-      world.advance();
-      await server.adapters.report();
-      await world.clock.tick(STEP_MS);
+      if (world.nowMs > endMs) {
+        throw new Error(`No progress: ${JSON.stringify(site.server?.waits)}`);
+      }
+      await site.step();
     }
   };
   const countDone = (): number => workers.filter((worker) => isDone(user, worker)).length;
-  try {
-    const settledMs = world.nowMs + 60_000;
-    await runUntil(() => world.nowMs > settledMs);
-    await start(user, workers);
-    await runUntil(() => countDone() > 0);
-    const first = countDone();
-    counts.clear();
-    await runUntil(() => countDone() >= Math.min(size, first + turns));
-    return new Map([...counts].map(([name, count]) => [name, count / (countDone() - first)]));
-  } finally {
-    await server.kill();
-    await world.state.close();
-  }
+  const settledMs = world.nowMs + 60_000;
+  await runUntil(() => world.nowMs > settledMs);
+  await start(site, workers);
+  await runUntil(() => countDone() > 0);
+  const first = countDone();
+  counts.clear();
+  await runUntil(() => countDone() >= Math.min(size, first + turns));
+  return new Map([...counts].map(([name, count]) => [name, count / (countDone() - first)]));
 }
 
 /** The sum over all controllers and causes. */
@@ -115,7 +108,7 @@ async function simplify(world: World): Promise<void> {
   await putResource(world.state, ClusterMaintenance, { id: CLUSTER, spec: {} });
   await putResource(world.state, Cluster, {
     id: CLUSTER,
-    spec: { talosVersion: FIRST_VERSION },
+    spec: { talosVersion: FIRST_VERSION, kubernetesVersion: KUBERNETES },
     annotations: { [SETTINGS.maxUnavailable.key]: "1" },
   });
   const { [LABEL_MACHINE_SET]: id = "", ...labels } = labelsOf(false);

@@ -16,12 +16,11 @@ import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/di
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { createCluster } from "./cluster.ts";
-import { disturb, endFaults, type Parties, startOperation, undoSomething } from "./events.ts";
-import { Oracle } from "./oracle.ts";
+import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
 import { followAdvice, listUnfinished, listUnreverted } from "./progress.ts";
-import { Server } from "./server.ts";
-import { User } from "./user.ts";
-import { STEP_MS, World } from "./world.ts";
+import { type Commands, drawRemoval } from "./removals.ts";
+import { Site } from "./site.ts";
+import { STEP_MS } from "./world.ts";
 
 /** A run is stuck if nothing changes for this long, which is more than the longest timeout in it. */
 const STUCK_MS = 20 * 60_000;
@@ -31,53 +30,51 @@ const ENDLESS_MS = 120 * 60_000;
 
 /** Runs one seed, with faults for this many steps. */
 export async function simulateSafety(seed: number, steps = 150): Promise<SimulationResult> {
-  const run = new Run(seed);
-  const { world } = run;
-  try {
-    await createCluster(world, run.user);
-    await run.disturb(steps);
-    await run.rest();
-    return { seed, problems: world.problems, trace: world.trace, counts: world.counts };
-  } finally {
-    await run.server?.kill();
-    await world.state.close();
-  }
+  await using site = new Site(seed);
+  const { world, user } = site;
+  const run = new Run(site);
+  await createCluster(world, user);
+  await run.disturb(steps);
+  await run.rest();
+  return { seed, problems: world.problems, trace: world.trace, counts: world.counts };
 }
 
-class Run implements Parties {
-  readonly world: World;
-  readonly user: User;
-  readonly #oracle: Oracle;
-  server: Server | undefined;
-  #restartMs = 0;
+class Run {
+  readonly #site: Site;
   /** Since when each item has waited with each reason code. */
   #waitingMs = new Map<string, number>();
 
-  constructor(seed: number) {
-    this.world = new World(seed);
-    this.user = new User(this.world, seed % 4 === 1);
-    this.#oracle = new Oracle(this.world, this.user);
+  constructor(site: Site) {
+    this.#site = site;
   }
 
   async disturb(steps: number): Promise<void> {
-    const { world } = this;
+    const { world, membership } = this.#site;
     const { chance } = world;
     for (let step = 0; step < 6; step++) await this.#step(true);
     const rate = chance.pick([0.015, 0.03, 0.05]);
+    let removal: Commands | undefined;
+    membership.crashRate = 0.12;
+    world.renameRate = chance.pick([0, 0.02, 0.1]);
     for (let step = 0; step < steps && world.problems.length === 0; step++) {
-      if (step === 0 || chance.happens(0.015)) await startOperation(this);
-      if (chance.happens(0.04)) await undoSomething(this);
+      if (step === 0 || chance.happens(0.015)) {
+        if (removal === undefined && chance.happens(0.5)) removal = drawRemoval(this.#site);
+        else await startOperation(this.#site);
+      }
+      if (chance.happens(0.2) && (await removal?.next())?.done) removal = undefined;
+      if (chance.happens(0.04)) await undoSomething(this.#site);
       // The moments between a check and its call matter most, and follow a change.
       const isBusy = world.nowMs - world.changedMs <= 2 * STEP_MS;
-      if (chance.happens(isBusy ? 3 * rate : rate)) await disturb(this);
+      if (chance.happens(isBusy ? 3 * rate : rate)) await disturb(this.#site);
       if (chance.happens(0.02)) world.lossRate = world.slowRate = 0;
       await this.#step();
     }
   }
 
   async rest(): Promise<void> {
-    const { world, user } = this;
+    const { world, user, membership } = this.#site;
     world.note("the faults stop");
+    membership.crashRate = 0;
     endFaults(world);
     // Most users notice a bad change themselves. The others wait until the server says so.
     if (world.chance.happens(0.9)) {
@@ -87,47 +84,30 @@ class Run implements Parties {
     const startMs = world.changedMs = world.nowMs;
     while (world.problems.length === 0) {
       await this.#step(true);
-      const unfinished = listUnfinished(this);
+      const unfinished = listUnfinished(this.#site);
       if (unfinished.length === 0) return;
       if (world.nowMs - world.changedMs < STUCK_MS && world.nowMs - startMs < ENDLESS_MS) continue;
-      for (const { controller, id, code, reason } of this.server?.waits ?? []) {
-        world.note(`${controller} ${id}: ${code}: ${reason}`);
+      for (const { controller, id, code, reason } of this.#site.server?.waits ?? []) {
+        if (code !== "NotApplicable") world.note(`${controller} ${id}: ${code}: ${reason}`);
       }
-      world.violate(listUnreverted(this).length > 0 ? "revert" : "progress", unfinished.join(", "));
+      world.violate(
+        listUnreverted(this.#site).length > 0 ? "revert" : "progress",
+        unfinished.join(", "),
+      );
     }
   }
 
   async #step(isAtRest = false): Promise<void> {
-    const { world, user } = this;
-    if (this.server?.isDead) {
-      world.note("the server is dead");
-      await this.server.kill();
-      this.server = undefined;
-      this.#restartMs = world.nowMs + world.chance.pick([0, 0, 10_000, 60_000]);
-    }
-    if (world.nowMs >= this.#restartMs) this.server ??= new Server(world, this.#oracle);
-    const hasSpare = world.machines.some((each) => !each.config && !user.nodeOf(each));
-    if (user.hasClass && !hasSpare) world.addMachine();
-    for (const machine of user.released) if (!user.nodeOf(machine)) this.#retire(machine);
-    world.advance();
-    this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
-    await this.server?.adapters.report();
     // Without faults there are no races to find, and longer steps save half of the polls.
-    await world.clock.tick(isAtRest ? 2 * STEP_MS : STEP_MS);
+    await this.#site.step(isAtRest ? 2 * STEP_MS : STEP_MS);
     await this.#readWaits(isAtRest);
-  }
-
-  /** A released machine is not used again. */
-  #retire(machine: World["machines"][number]): void {
-    machine.isDead = true;
-    machine.cutPower(Infinity);
   }
 
   /** Counts each wait once. */
   async #readWaits(followsAdvice: boolean): Promise<void> {
-    const { world } = this;
+    const { world } = this.#site;
     const [before, now] = [this.#waitingMs, new Map<string, number>()];
-    for (const wait of this.server?.waits ?? []) {
+    for (const wait of this.#site.server?.waits ?? []) {
       const { controller, id, code, state, reason } = wait;
       if (state === "stopped") world.violate("fatal", `${controller} ${id}: ${reason}`);
       if (code in EngineReason) continue;
@@ -138,7 +118,8 @@ class Run implements Parties {
           peekResource(world.state, MachineDisruption, id)?.spec.step === Step.READY;
         world.record(`wait: ${code}${isDrained ? ", once admitted" : ""}`, `${id}: ${reason}`);
       }
-      const isFollowed = followsAdvice && await followAdvice(this, wait, world.nowMs - sinceMs);
+      const isFollowed = followsAdvice &&
+        await followAdvice(this.#site, wait, world.nowMs - sinceMs);
       now.set(key, isFollowed ? world.nowMs : sinceMs);
     }
     this.#waitingMs = now;

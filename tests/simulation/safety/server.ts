@@ -9,7 +9,6 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
-import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
 import { clusterMachineController } from "../../../controllers/clusters/cluster_machine.ts";
 import { clusterMachineIdentityController } from "../../../controllers/clusters/cluster_machine_identity.ts";
 import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
@@ -27,25 +26,43 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
-import { parent } from "../../../lib/cosi/inputs.ts";
-import type { Plan } from "../../../lib/cosi/plan.ts";
+import { one, parent } from "../../../lib/cosi/inputs.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { faultyState } from "../../../lib/cosi/testing_faults.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
-import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { ENDPOINTS } from "../clusters/server.ts";
+import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
+import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
+import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
+import { machineInstallDiskStatusController } from "../../../controllers/config/install/machine_install_disk_status.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
+import { clusterMachineRequestStatusController } from "../../../controllers/clusters/provider/cluster_machine_request_status.ts";
+import { machineRequestController } from "../../../controllers/clusters/provider/machine_request.ts";
+import { machineRequestSetController } from "../../../controllers/clusters/provider/machine_request_set.ts";
+import { registrationController } from "../../../controllers/clusters/provider/registration.ts";
+import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
+import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
+import { type Api, createApi } from "./api.ts";
 import { Adapters } from "./adapters.ts";
+import { installLine } from "./disks.ts";
 import { CONTROL_PLANE } from "./machine.ts";
 import type { Oracle } from "./oracle.ts";
-import { kubernetesPort, type Network, talosPort } from "./ports.ts";
+import { createPorts, type Ports } from "./ports.ts";
 import type { World } from "./world.ts";
 
 const LOST = new CodedError("unavailable", "The message is lost");
@@ -56,12 +73,16 @@ const WRITES_PER_MACHINE = 1_000;
 /** A server that runs until it crashes. */
 export class Server {
   readonly adapters: Adapters;
+  readonly api: Api;
+  readonly syncRequests: SyncRequests = { sources: new Map() };
   readonly startedMs: number;
   readonly #world: World;
   readonly #runtime: Runtime;
   readonly #life = new AbortController();
   /** The number of writes and changing calls, before and after each, until the crash. */
   #pointsLeft = Infinity;
+  /** The same for the writes of requests alone. */
+  #requestPointsLeft = Infinity;
   #writes = { atMs: 0, count: 0 };
 
   constructor(world: World, oracle: Oracle, metrics = noMetrics) {
@@ -88,10 +109,18 @@ export class Server {
       peek: (ref) => world.state.peek(ref),
       snapshot: (kind, selection) => world.state.snapshot(kind, selection),
     };
+    const network = { world, oracle, mayFail, signal: this.#life.signal };
+    const ports = createPorts(network);
+    this.api = createApi(network, ports, () => {
+      if (--this.#requestPointsLeft < 0) this.#pointsLeft = -1;
+      this.#countWrite();
+      mayFail(0, true);
+    });
     this.#runtime = startRuntime({
       state,
-      controllers: controllersOf(state, { world, oracle, mayFail, signal: this.#life.signal }),
-      destroys: [MachineSetNode, NodeForceDestroyRequest, DisruptionRequest],
+      controllers: [...controllersOf(state, ports, this.api, world), this.#syncGit()],
+      reconcilers: [restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger })],
+      destroys: [MachineSetNode, NodeForceDestroyRequest, DisruptionRequest, MachineRequestStatus],
       clock,
       metrics,
       random: chance.next,
@@ -100,6 +129,22 @@ export class Server {
       resyncMs: 1e9,
       sliceMs: Infinity,
       onFatal: (error) => world.violate("fatal", String(error)),
+    });
+  }
+
+  #syncGit(): Controller {
+    const world = this.#world;
+    return gitSourceStatusController({
+      clock: world.clock,
+      state: world.state,
+      changes: this.api.changePort,
+      requests: this.syncRequests,
+      decompress: (bytes) => bytes,
+      release: () => Promise.resolve(),
+      fetchCommit(_remote, { known }) {
+        const { commit, checkout } = world.head;
+        return Promise.resolve({ commit, hostKey: undefined, ...commit !== known && { checkout } });
+      },
     });
   }
 
@@ -126,6 +171,11 @@ export class Server {
     this.#pointsLeft = Math.min(this.#pointsLeft, points);
   }
 
+  /** Lets the server die before or after one of the next writes of a request. */
+  crashInRequest(points: number): void {
+    this.#requestPointsLeft = points;
+  }
+
   /** Ends the process. Calls that it has sent still arrive. */
   async kill(): Promise<void> {
     this.#pointsLeft = -1;
@@ -138,12 +188,11 @@ export class Server {
   }
 }
 
-function controllersOf(state: State & StateView, network: Network): Controller[] {
+function controllersOf(state: State, shared: Ports, api: Api, world: World): Controller[] {
   const ports = {
-    talos: talosPort(network),
-    kubernetes: kubernetesPort(network),
-    clock: network.world.clock,
-    nodes: createNodePort(state),
+    ...shared,
+    newUuid: () => String(world.chance.next()),
+    nodes: api.nodePort,
     teardown: createTeardownPort(state),
     lastLogLines: () => Promise.resolve([]),
     history: { list: () => [] },
@@ -160,30 +209,47 @@ function controllersOf(state: State & StateView, network: Network): Controller[]
     machineSetSlotsController(ports),
     ...disruptionControllers(ports),
     healthCheckController(ports),
-    machineUpgradeController({
-      ...ports,
-      installImages: { factoryHost: "", template: ({ Version }) => Version },
-    }),
+    machineUpgradeController(ports),
     upgradeRolloutController(ports),
     talosUpgradeStatusController(),
     clusterRepairStatusController(ports),
     etcdRosterController(ports),
+    ...world.machines.some(({ isProvided }) => isProvided)
+      ? [
+        registrationController(),
+        machineRequestSetController(),
+        machineRequestController(ports),
+        clusterMachineRequestStatusController(ports),
+      ]
+      : [],
+    clusterMachineConfigPatchesController({ textOf: ({ spec }) => spec.data }),
+    machineInstallDiskStatusController(),
     CONFIGS,
     SCHEMATICS,
     ENDPOINTS,
   ];
 }
 
-/** The cluster's one patch is the whole configuration. */
+/** The cluster's patch and the install disk are the whole configuration. */
 const CONFIGS = defineController({
   name: "simulation.Configs",
   primary: ClusterMachine,
-  inputs: { patch: parent(ConfigPatch, LABEL_CLUSTER) },
+  inputs: {
+    patch: parent(ConfigPatch, LABEL_CLUSTER),
+    patches: one(ClusterMachineConfigPatch),
+    choice: one(MachineInstallDiskStatus),
+  },
   output: ClusterMachineConfig,
   keepsPrimary: false,
-  plan: ({ metadata: { labels } }, { patch }): Plan<typeof ClusterMachineConfig> => {
-    const text = patch?.spec.data + (LABEL_CONTROL_PLANE_ROLE in labels ? CONTROL_PLANE : "");
-    return { kind: "write", labels, spec: { data: new TextEncoder().encode(text) } };
+  plan: (
+    { metadata: { labels } },
+    { patch, patches, choice },
+  ): Plan<typeof ClusterMachineConfig> => {
+    const { disk: installDisk = "", message = "" } = choice?.spec ?? {};
+    if (!patches || installDisk === "") return wait(ConfigReason.NoInstallDisk(message));
+    const text = patch?.spec.data + installLine(installDisk) +
+      (LABEL_CONTROL_PLANE_ROLE in labels ? CONTROL_PLANE : "");
+    return { kind: "write", labels, spec: { data: new TextEncoder().encode(text), installDisk } };
   },
 });
 

@@ -1,37 +1,26 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The user's commands, as the resources that they write, and what the user has asked for. @module */
+/** The user's commands, except those of `membership.ts`, and what the user has asked for. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
-import {
-  type Content,
-  createResource,
-  draftOf,
-  listResources,
-  peekResource,
-  replaceResource,
-} from "../../../lib/cosi/typed.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import { type Content, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  MachineSet,
-  MachineSetNode,
-  NodeForceDestroyRequest,
-} from "../../../resources/cluster/machine_set.ts";
-import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import * as L from "../../../resources/labels.ts";
-import { Link } from "../../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { put } from "../../../server/changes/testing.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
+import { applyPlan, type Client, planWork, type Work } from "./client.ts";
 import { type Action, FIRST_VERSION, type Machine } from "./machine.ts";
-import { CLUSTER, type World } from "./world.ts";
+import { CLUSTER, setOf, type World } from "./world.ts";
 
 /** The Talos versions that work. */
 export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;
@@ -40,7 +29,7 @@ export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;
 export function labelsOf(isControlPlane: boolean): Record<string, string> {
   return {
     [L.LABEL_CLUSTER]: CLUSTER,
-    [L.LABEL_MACHINE_SET]: isControlPlane ? "planes" : "workers",
+    [L.LABEL_MACHINE_SET]: setOf(isControlPlane),
     [isControlPlane ? L.LABEL_CONTROL_PLANE_ROLE : L.LABEL_WORKER_ROLE]: "",
   };
 }
@@ -51,6 +40,12 @@ export class User {
   readonly isStrict: boolean;
   /** The sets take their machines from a class. */
   readonly hasClass: boolean;
+  /** A provider makes the workers. */
+  readonly hasProvider: boolean;
+  readonly hasAutoscaler: boolean;
+  readonly hasGit: boolean;
+  /** What happens to an only disk with an old operating system. */
+  readonly oldSystems: "overwritten" | "class consents" | "confirmed";
   readonly hasRepair: boolean;
   /** The workers have no limit of their own, and get their changes in waves. */
   readonly hasWaves: boolean;
@@ -67,17 +62,23 @@ export class User {
   /** The overrides of each machine's last request, and when the request was last seen. */
   readonly #overrides = new Map<Machine, { pause: boolean; lock: boolean; seenMs: number }>();
   readonly #world: World;
+  readonly #client: Client;
   #settings = INITIAL_SETTINGS;
   #goodVersion: string = FIRST_VERSION;
   #serial = 0;
 
-  constructor(world: World, hasWaves = false) {
+  constructor(world: World, client: Client, hasWaves: boolean) {
     const { chance } = world;
     this.#world = world;
+    this.#client = client;
     this.budget = chance.pick([1, 1, 1, 2]);
     this.isStrict = chance.happens(0.75);
-    this.hasClass = chance.happens(0.5);
+    this.hasClass = chance.happens(0.65);
+    this.hasProvider = this.hasClass && chance.happens(0.35);
+    this.hasAutoscaler = this.hasClass && chance.happens(0.35);
+    this.hasGit = this.hasClass && !this.hasAutoscaler && chance.happens(0.4);
     this.hasRepair = chance.happens(0.5);
+    this.oldSystems = chance.pick(["overwritten", "class consents", "confirmed"]);
     this.hasWaves = hasWaves;
   }
 
@@ -114,13 +115,26 @@ export class User {
     return this.nodeOf(machine)?.phase === "running";
   }
 
+  /** The machines of a set, with those that are being removed. */
+  membersOf(isControlPlane: boolean): Machine[] {
+    return this.#world.machines.filter((machine) =>
+      this.nodeOf(machine)?.labels[L.LABEL_MACHINE_SET] === setOf(isControlPlane)
+    );
+  }
+
   /** The machines of a set that are not being removed or replaced. */
   staying(isControlPlane: boolean): Machine[] {
-    return this.#world.machines.filter((machine) => {
-      const { phase, labels = {}, annotations = {} } = this.nodeOf(machine) ?? {};
-      return phase === "running" && !(L.ANNOTATION_REPLACE in annotations) &&
-        L.LABEL_CONTROL_PLANE_ROLE in labels === isControlPlane;
+    return this.membersOf(isControlPlane).filter((machine) => {
+      const { phase, annotations = {} } = this.nodeOf(machine) ?? {};
+      return phase === "running" && !(L.ANNOTATION_REPLACE in annotations);
     });
+  }
+
+  /** The size of a set, as `cluster scale` counts it. */
+  sizeOf(isControlPlane: boolean): number {
+    return this.hasClass
+      ? sizeOf(this.#world.get(MachineSet, setOf(isControlPlane)))
+      : this.membersOf(isControlPlane).filter((each) => this.isStaying(each)).length;
   }
 
   /** Whether the machine is removed, or has been locked since this time. */
@@ -152,25 +166,33 @@ export class User {
   }
 
   #command(name: string, detail = ""): void {
-    this.#world.changedMs = this.#world.nowMs;
-    this.#world.record(`user: ${name}`, detail);
+    this.#world.command(name, detail);
+    this.#world.backup = undefined;
+  }
+
+  /** Plans and applies. Returns whether the server has accepted the work. */
+  #apply(describe: () => Work): Promise<boolean> {
+    return this.#client.insist(async (api) => {
+      const work = describe();
+      await applyPlan(api, work, await planWork(api, work));
+    });
   }
 
   /** Changes fields and annotations. An annotation that is `undefined` is removed. */
-  async #edit<T extends ResourceType>(
+  #edit<T extends ResourceType>(
     type: T,
-    id: string,
     fields: object,
     marks: Readonly<Record<string, string | undefined>> = {},
-  ): Promise<void> {
-    const stored = peekResource(this.#world.state, type, id);
-    if (stored === undefined) throw new TypeError(`There is no ${type.type} ${id}`);
-    const annotations = Object.fromEntries(
-      Object.entries({ ...stored.metadata.annotations, ...marks })
-        .filter((entry): entry is [string, string] => entry[1] !== undefined),
-    );
-    const spec = { ...stored.spec, $typeName: undefined, ...fields } as Content<T>["spec"];
-    await replaceResource(this.#world.state, type, stored, { spec, annotations });
+  ): Promise<boolean> {
+    return this.#apply(() => {
+      const { metadata, spec: stored } = this.#world.get(type);
+      const annotations = Object.fromEntries(
+        Object.entries({ ...metadata.annotations, ...marks })
+          .filter((entry): entry is [string, string] => entry[1] !== undefined),
+      );
+      const spec = { ...stored, $typeName: undefined, ...fields } as Content<T>["spec"];
+      return [put(type, CLUSTER, { spec, labels: metadata.labels, annotations })];
+    });
   }
 
   /** Changes a setting: `udev` reboots, a flag restarts its component, and the others do neither. */
@@ -179,143 +201,118 @@ export class User {
     const changed = kind === "udev" || kind === "sysctl" || kind === "label"
       ? { [kind]: number }
       : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
-    this.#settings = { ...this.#settings, ...changed };
-    await this.#publish(kind === "udev" ? "patch with a reboot" : "patch", kind);
+    this.#command(kind === "udev" ? "patch with a reboot" : "patch", kind);
+    await this.#publish({ ...this.#settings, ...changed }, this.badPatch);
   }
 
   async breakComponent(program: Program, reboots: boolean): Promise<void> {
     if (this.badPatch !== undefined) return;
     const flags = { [program]: `no-such-flag-${++this.#serial}: x` } as Settings["flags"];
-    this.badPatch = { flags, ...reboots && { udev: 1 } };
-    await this.#publish(reboots ? "bad patch with a reboot" : "bad patch", program);
+    this.#command(reboots ? "bad patch with a reboot" : "bad patch", program);
+    await this.#publish(this.#settings, { flags, ...reboots && { udev: 1 } });
   }
 
   async revert(): Promise<void> {
     if (this.badPatch === undefined) return;
-    this.badPatch = undefined;
-    await this.#publish("revert");
+    this.#command("revert");
+    await this.#publish(this.#settings, undefined);
   }
 
-  async #publish(command: string, detail = ""): Promise<void> {
-    this.#command(command, detail);
-    await this.#edit(ConfigPatch, CLUSTER, { data: this.config });
+  async #publish(settings: Settings, badPatch: Partial<Settings> | undefined): Promise<void> {
+    const before = [this.#settings, this.badPatch] as const;
+    [this.#settings, this.badPatch] = [settings, badPatch];
+    if (!await this.#edit(ConfigPatch, { data: this.config })) {
+      [this.#settings, this.badPatch] = before;
+    }
   }
 
   /** Sets a version; by default the last good one. The spec of a locked cluster cannot change. */
   async upgrade(version = this.#goodVersion): Promise<void> {
     if (this.holds.has("lock") || version === this.version) return;
+    await this.suspendSource(true);
     const isGood = GOOD_VERSIONS.some((each) => each === version);
     this.#command(!isGood ? "bad upgrade" : this.hasBadVersion ? "rollback" : "upgrade", version);
+    if (
+      !await this.#apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, talos: version } }))
+    ) return;
     this.version = version;
     if (isGood) this.#goodVersion = version;
-    await this.#edit(Cluster, CLUSTER, { talosVersion: version });
+  }
+
+  /** Adds, resumes or pauses the git source. A user pauses it before a change that it would undo. */
+  async suspendSource(suspended: boolean): Promise<void> {
+    const stored = peekResource(this.#world.state, GitSource, CLUSTER);
+    if ((stored?.spec.suspended ?? true) === suspended) return;
+    this.#world.note(`the source is ${suspended ? "paused" : "resumed"}`);
+    const spec = { url: "https://git.example.com/fleet.git", interval: "10m", suspended };
+    await this.#apply(() => [put(GitSource, CLUSTER, { spec })]);
   }
 
   async retryUpgrade(): Promise<void> {
     this.#command("retry the upgrade");
-    await this.#edit(Cluster, CLUSTER, {}, { [SETTINGS.upgradeAttempt.key]: `${++this.#serial}` });
+    await this.#apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, retry: true } }));
   }
 
   /** Sets or lifts the pause, the cluster's lock, or the lock of a worker. */
   async hold(key: "pause" | "lock" | Machine, isSet: boolean): Promise<void> {
     if (this.holds.has(key) === isSet) return;
-    const [name, id] = typeof key === "string" ? [key, ""] : ["lock a worker", key.id];
-    this.#command(isSet ? name : `undo ${name}`, id);
-    if (isSet) this.holds.set(key, this.#world.nowMs);
+    const [name, machine] = typeof key === "string" ? [key, ""] : ["lock a worker", key.id];
+    await this.#client.connect();
+    this.#command(isSet ? name : `undo ${name}`, machine);
+    // Until the reply, the hold may or may not be in effect.
+    this.holds.set(key, Infinity);
+    const isAccepted = key === "pause"
+      ? await this.#edit(ClusterMaintenance, { pause: isSet ? {} : undefined })
+      : key === "lock"
+      ? await this.#edit(Cluster, {}, { [L.ANNOTATION_CLUSTER_LOCKED]: isSet ? "" : undefined })
+      : await this.#client.insist(({ machines }) =>
+        machines[isSet ? "lock" : "unlock"]({ machine })
+      );
+    if (typeof key !== "string" && isAccepted) this.#unlockedMs.set(key, this.#world.nowMs);
+    if (isSet === isAccepted) this.holds.set(key, this.#world.nowMs);
     else this.holds.delete(key);
-    const mark = isSet ? "" : undefined;
-    if (key === "pause") {
-      await this.#edit(ClusterMaintenance, CLUSTER, { pause: isSet ? {} : undefined });
-    } else if (key === "lock") {
-      await this.#edit(Cluster, CLUSTER, {}, { [L.ANNOTATION_CLUSTER_LOCKED]: mark });
-    } else {
-      this.#unlockedMs.set(key, this.#world.nowMs);
-      await this.#edit(MachineSetNode, id, {}, { [L.ANNOTATION_MACHINE_LOCKED]: mark });
-    }
+  }
+
+  /** Ends the pause, also one that the server has set. */
+  async resume(): Promise<void> {
+    if (this.#world.get(ClusterMaintenance).spec.pause) this.holds.set("pause", Infinity);
+    await this.hold("pause", false);
   }
 
   async openWindow(): Promise<void> {
     const { nowMs } = this.#world;
     this.#command("open a window");
     this.windowMs = Math.min(this.windowMs, nowMs);
-    await this.#edit(ClusterMaintenance, CLUSTER, { openUntil: timestampFromMs(nowMs + 3.6e6) });
+    await this.#edit(ClusterMaintenance, { openUntil: timestampFromMs(nowMs + 3.6e6) });
   }
 
   /** Requests a reboot or a drain. `now` overrides the pause and the windows. */
   async request(machine: Machine, purpose: Purpose, now: boolean): Promise<void> {
-    const { state, nowMs } = this.#world;
+    await this.#client.connect();
+    const { state, nowMs, chance } = this.#world;
     const { id } = machine;
     const isMember = peekResource(state, ClusterMachine, id)?.metadata.phase === "running";
     if (!isMember || peekResource(state, DisruptionRequest, id) !== undefined) return;
-    const overridesLock = this.holds.has("lock") || this.holds.has(machine);
-    const boot = peekResource(state, Link, id)?.spec.nodePublicKey ?? "";
+    // `cluster reboot` waits for a lock, and `machine reboot` overrides it.
+    const rolling = purpose === Purpose.REBOOT && chance.happens(0.5);
+    const lock = !rolling && (this.holds.has("lock") || this.holds.has(machine));
     this.#command(`${Purpose[purpose].toLowerCase()}${now ? " --now" : ""}`, id);
-    this.#overrides.set(machine, { pause: now, lock: overridesLock, seenMs: nowMs });
-    const spec = { purpose, ticket: `request-${++this.#serial}`, boot, now, overridesLock };
-    await createResource(state, DisruptionRequest, id, { spec });
+    this.#overrides.set(machine, { pause: now, lock, seenMs: nowMs });
+    await this.#client.send(({ machines }) =>
+      purpose === Purpose.DRAIN
+        ? machines.drain({ machine: id, now })
+        : machines.reboot({ machine: id, now, rolling })
+    );
   }
 
   /** Withdraws a requested reboot, or ends a requested drain. */
   async withdraw(machine: Machine): Promise<void> {
-    const overrides = this.#overrides.get(machine);
-    if (this.requestOf(machine) === undefined || overrides === undefined) return;
+    await this.#client.connect();
+    const [purpose, overrides] = [this.requestOf(machine), this.#overrides.get(machine)];
+    if (purpose !== Purpose.DRAIN && purpose !== Purpose.REBOOT || overrides === undefined) return;
     this.#command("withdraw a request", machine.id);
     overrides.seenMs = this.#world.nowMs;
-    await this.#world.state.teardown(refOf(DisruptionRequest, machine.id));
-  }
-
-  #mayRemove(machine: Machine): boolean {
-    return this.isStaying(machine) && !this.holds.has("lock") && !this.holds.has(machine);
-  }
-
-  async remove(machine: Machine): Promise<void> {
-    if (!this.#mayRemove(machine)) return;
-    this.#command(machine.isControlPlane ? "remove a control plane" : "remove", machine.id);
-    await this.#world.state.teardown(refOf(MachineSetNode, machine.id));
-  }
-
-  /** Cancels a removal that has taken no irreversible step, or a replacement. */
-  async keep(machine: Machine): Promise<void> {
-    const { state } = this.#world;
-    const node = peekResource(state, MachineSetNode, machine.id);
-    const isReplaced = this.isStaying(machine) &&
-      L.ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
-    if (node === undefined || !isReplaced && !isRemovalCancelable(node.metadata)) return;
-    if (this.released.has(machine)) return;
-    const set = peekResource(state, MachineSet, node.metadata.labels[L.LABEL_MACHINE_SET] ?? "");
-    // The command refuses a machine that its set would remove again, and says to raise the size.
-    if (set !== undefined && L.ANNOTATION_SCALED_DOWN in node.metadata.annotations) {
-      const machineCount = Math.max(sizeOf(set), this.staying(machine.isControlPlane).length + 1);
-      await this.#edit(MachineSet, set.metadata.id, {
-        machineAllocation: { name: "pool", machineCount },
-      });
-    }
-    this.#command(isReplaced ? "cancel a replacement" : "cancel a removal", machine.id);
-    await state.update(draftOf(MachineSetNode, withoutRemoval(node.metadata), node));
-  }
-
-  async replace(machine: Machine): Promise<void> {
-    const isAsked = L.ANNOTATION_REPLACE in (this.nodeOf(machine)?.annotations ?? {});
-    if (!this.#mayRemove(machine) || isAsked) return;
-    const role = machine.isControlPlane ? " control plane" : " worker";
-    this.#command(`replace a${machine.isDead ? " dead" : ""}${role}`, machine.id);
-    const successor = this.hasClass ? "" : this.#world.addMachine().id;
-    await this.#edit(MachineSetNode, machine.id, {}, { [L.ANNOTATION_REPLACE]: successor });
-  }
-
-  /** Adds a new machine to a set without a class. */
-  async add(isControlPlane: boolean): Promise<void> {
-    const { id } = this.#world.addMachine();
-    this.#command("add", id);
-    const labels = labelsOf(isControlPlane);
-    await createResource(this.#world.state, MachineSetNode, id, { spec: {}, labels });
-  }
-
-  /** Forces the removal of a machine that is being removed. */
-  async release(machine: Machine): Promise<void> {
-    if (this.nodeOf(machine)?.phase !== "tearingDown" || this.released.has(machine)) return;
-    this.#command("release", machine.id);
-    this.released.add(machine);
-    await createResource(this.#world.state, NodeForceDestroyRequest, machine.id, { spec: {} });
+    const method = purpose === Purpose.DRAIN ? "uncordon" : "cancelReboot";
+    await this.#client.send(({ machines }) => machines[method]({ machine: machine.id }));
   }
 }

@@ -2,17 +2,27 @@
 
 /** The machines, etcd, Nodes and volumes of one run. They outlive the server. @module */
 
+import { commitOf } from "../../../adapters/git/testing_checkout.ts";
 import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "../clusters/etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
-import { Machine } from "./machine.ts";
+import { FIRST_VERSION, Machine, mediaFor, withShortIds } from "./machine.ts";
 import { Node } from "./nodes.ts";
 import type { Volume } from "./volumes.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";
+
+/** The ID of a machine set. */
+export function setOf(isControlPlane: boolean): string {
+  return `${CLUSTER}-${isControlPlane ? "control-planes" : "workers"}`;
+}
 
 /** The virtual time of one step. */
 export const STEP_MS = 2_000;
@@ -20,7 +30,7 @@ export const STEP_MS = 2_000;
 /** The state of one run. */
 export class World {
   readonly clock = new VirtualClock();
-  readonly state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
+  state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
   readonly chance: Chance;
   readonly etcd = new Etcd();
   readonly machines: Machine[] = [];
@@ -34,8 +44,16 @@ export class World {
   lossRate = 0;
   /** The probability that a call takes seconds. */
   slowRate = 0;
+  /** The probability that a new machine reboots in a step. */
+  renameRate = 0;
   /** When the server or the user last changed something. */
   changedMs = 0;
+  /** The last commit of the git repository. */
+  head = commitOf({});
+  /** How many commands the user has run. */
+  commands = 0;
+  /** A backup of the state, for as long as only memberships and drains have changed since. */
+  backup: readonly RawResource[] | undefined;
 
   readonly trace: string[] = [];
   readonly problems: string[] = [];
@@ -55,16 +73,33 @@ export class World {
     return this.machines.some(({ components }) => components?.servesApi);
   }
 
-  addMachine(): Machine {
+  /** A resource that must exist. */
+  get<T extends ResourceType>(type: T, id = CLUSTER): Resource<T> {
+    const stored = peekResource(this.state, type, id);
+    if (stored === undefined) throw new TypeError(`There is no ${type.type} ${id}`);
+    return stored;
+  }
+
+  /** Replaces the state. Sessions are in no backup. */
+  async restore(backup: readonly RawResource[]): Promise<void> {
+    await this.state.close();
+    const stored = backup.filter(({ metadata }) => metadata.type !== TalosSessionStatus.type);
+    this.state = createState({ store: openMemoryStore(), clock: this.clock }, stored);
+  }
+
+  /** Boots a machine that can install this Talos version. */
+  addMachine(version = FIRST_VERSION): Machine {
     const { clock, chance, etcd } = this;
     const onWiped = ({ id }: Machine): void => {
       this.note(`${id} is empty`);
+      this.backup = undefined;
       for (const volume of this.volumes) volume.erase(id);
       this.nodes.get(id)?.pods.delete("storage");
       // The oracle has reported a lost volume, unless the user gave it up.
       this.volumes = this.volumes.filter(({ current }) => current.size > 0);
     };
     const machine = new Machine(this.machines.length + 1, { clock, chance, etcd, onWiped });
+    machine.version = machine.installed = mediaFor(version);
     this.machines.push(machine);
     return machine;
   }
@@ -97,7 +132,7 @@ export class World {
   }
 
   note(text: string): void {
-    this.trace.push(`${new Date(this.nowMs).toISOString().slice(11, 19)} ${text}`);
+    this.trace.push(`${new Date(this.nowMs).toISOString().slice(11, 19)} ${withShortIds(text)}`);
   }
 
   /** Counts an event by its kind, and adds it to the trace. */
@@ -106,8 +141,15 @@ export class World {
     this.note(`${kind} ${detail}`);
   }
 
+  /** Records a command of the user. */
+  command(name: string, detail = ""): void {
+    this.commands++;
+    this.changedMs = this.nowMs;
+    this.record(`user: ${name}`, detail);
+  }
+
   violate(invariant: string, text: string): void {
     this.record(`VIOLATION ${invariant}`, text);
-    this.problems.push(`${invariant}: ${text}`);
+    this.problems.push(`${invariant}: ${withShortIds(text)}`);
   }
 }

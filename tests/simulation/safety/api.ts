@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The real operations, change sets and validation of one server process, without a transport. @module */
+
+import type { DescService } from "@bufbuild/protobuf";
+import { nextTick } from "../../../lib/base/tick.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import type { Client } from "../../../lib/rpc/client.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
+import {
+  type CallContext,
+  decodeMessage,
+  encodeMessage,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
+import {
+  createNodePort,
+  type NodePort,
+} from "../../../controllers/clusters/allocation/node_port.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
+import type { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
+import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { createAuthorizer } from "../../../server/api/authorizer.ts";
+import { createDecompressor } from "../../../server/api/compression/dictionary.ts";
+import { createPolicy } from "../../../server/api/policy.ts";
+import { createChangeSets } from "../../../server/changes/change_sets.ts";
+import { ChangeHistory } from "../../../server/changes/history/change_history.ts";
+import { createChangePort } from "../../../server/changes/port.ts";
+import { createChangeSetService } from "../../../server/changes/service.ts";
+import { writeAsClient } from "../../../server/changes/writer.ts";
+import { createRunner } from "../../../server/services/operations/run.ts";
+import { createOperationService } from "../../../server/services/operations/service.ts";
+import type { Network, Ports } from "./ports.ts";
+
+/** What clients can call. */
+export interface Api {
+  readonly changeSets: Client<typeof ChangeSetService>;
+  readonly machines: Client<typeof MachineOperationService>;
+  /** The change sets of git sources. */
+  readonly changePort: ChangePort;
+  /** Shares its lock with the requests. */
+  readonly nodePort: NodePort;
+  /** A write without a plan, as from `omnictl`. */
+  write(verb: "create" | "update", draft: ResourceDraft): Promise<void>;
+  /** A deletion without a plan. */
+  teardown(ref: Ref): Promise<unknown>;
+}
+
+const WRITES: readonly PropertyKey[] = ["create", "update", "teardown", "destroy"];
+
+/** @param mayCrash Throws if the process is dead. It is called before and after each write. */
+export function createApi({ world, signal }: Network, ports: Ports, mayCrash: () => void): Api {
+  const state = withCommitDelay(world.state, mayCrash);
+  const authorizer = createAuthorizer(CATALOGUE);
+  void authorizer.run(state, signal);
+  const base = {
+    ...ports,
+    authorizer,
+    state,
+    types: CATALOGUE,
+    decompressor: createDecompressor(),
+  };
+  const policy = createPolicy(base);
+  const parts = { ...base, policy, book: new ChangeHistory(state, world.clock, 60_000) };
+  const changeSets = createChangeSets({ ...parts, patchText: ({ spec }) => spec.data });
+  const run = createRunner({ ...parts, changeSets, preCheck: () => Promise.resolve([]) });
+  const operations = createOperationService({
+    ...parts,
+    proxy: { tell: unexpected },
+    connections: { use: unexpected },
+  });
+  const caller = { path: "", metadata: new Metadata([]), remoteAddress: "", signal } as CallContext;
+  return {
+    changeSets: clientOf(createChangeSetService(changeSets, run), caller),
+    machines: clientOf(operations, caller),
+    changePort: createChangePort(authorizer, changeSets),
+    nodePort: createNodePort(state),
+    write: (verb, draft) => writeAsClient({ state, policy, caller }, verb, draft),
+    async teardown(ref) {
+      policy.check("teardown", ref, caller);
+      await state.teardown(ref);
+    },
+  };
+}
+
+function unexpected(): Promise<never> {
+  return Promise.reject(
+    new TypeError("The simulated user asks for no immediate call to a machine"),
+  );
+}
+
+/** As with a store on a disk, the controllers act on one write before a request makes the next. */
+function withCommitDelay(state: StateCore, mayCrash: () => void): StateCore {
+  return new Proxy(state, {
+    get(target, key) {
+      const member: unknown = Reflect.get(target, key);
+      if (typeof member !== "function") return member;
+      if (!WRITES.includes(key)) return member.bind(target);
+      return async (...args: unknown[]): Promise<unknown> => {
+        mayCrash();
+        const result = await member.apply(target, args);
+        await nextTick();
+        mayCrash();
+        return result;
+      };
+    },
+  });
+}
+
+function clientOf<S extends DescService>({ methods }: Service, caller: CallContext): Client<S> {
+  return Object.fromEntries(methods.flatMap(({ desc, handler }) => {
+    if (desc === undefined || !("unary" in handler)) return [];
+    const call = async (request: unknown) =>
+      decodeMessage(desc.output, await handler.unary(encodeMessage(desc.input, request), caller));
+    return [[desc.localName, call]];
+  })) as Client<S>;
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The parties of one run, and the passing of its time. @module */
+
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { type EngineMetrics, noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
+import { Client } from "./client.ts";
+import { rebootNewMachine } from "./events.ts";
+import { Ledger } from "./ledger.ts";
+import { type Machine, mediaFor } from "./machine.ts";
+import { Membership } from "./membership.ts";
+import { Oracle } from "./oracle.ts";
+import { runProvider } from "./provider.ts";
+import { Server } from "./server.ts";
+import { User } from "./user.ts";
+import { STEP_MS, World } from "./world.ts";
+
+/** A world with its user, and a server that is started again after each crash. */
+export class Site implements AsyncDisposable {
+  readonly world: World;
+  readonly client = new Client(this);
+  readonly membership = new Membership(this);
+  readonly user: User;
+  readonly ledger: Ledger;
+  server: Server | undefined;
+  readonly #oracle: Oracle;
+  readonly #metrics: EngineMetrics;
+  #restartMs = 0;
+  #watch: AbortController | undefined;
+
+  constructor(seed: number, metrics = noMetrics) {
+    this.world = new World(seed);
+    this.user = new User(this.world, this.client, seed % 4 === 1);
+    this.ledger = new Ledger(this.world, (id) => this.user.hasRepair && this.#oracle.hasFault(id));
+    this.#oracle = new Oracle(this.world, this.user, this.ledger);
+    this.#metrics = metrics;
+    // Plans yield by real time, which would make a seed unrepeatable.
+    longLoops.isSpent = () => false;
+  }
+
+  async step(ms = STEP_MS): Promise<void> {
+    const { world, user } = this;
+    if (this.#watch === undefined) {
+      this.#watch = new AbortController();
+      void this.ledger.watch(this.#watch.signal);
+    }
+    if (this.server?.isDead) {
+      world.note("the server is dead");
+      await this.#stopServer();
+      this.#restartMs = world.nowMs + world.chance.pick([0, 0, 10_000, 60_000]);
+    }
+    if (user.hasProvider) await runProvider(world, this.#oracle);
+    if (world.nowMs >= this.#restartMs) {
+      this.server ??= new Server(world, this.#oracle, this.#metrics);
+    }
+    if (user.hasClass && !this.#findSpare()) world.addMachine(user.version);
+    for (const machine of user.released) {
+      if (user.nodeOf(machine)) continue;
+      // A released machine is not used again.
+      machine.isDead = true;
+      machine.cutPower(Infinity);
+    }
+    if (world.chance.happens(world.renameRate)) rebootNewMachine(world);
+    world.advance();
+    this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
+    await this.server?.adapters.report();
+    await world.clock.tick(ms);
+  }
+
+  #findSpare(): Machine | undefined {
+    const { world, user } = this;
+    return world.machines.find((each) =>
+      !each.config && !each.isDead && !each.isProvided && each.version === mediaFor(user.version) &&
+      !user.nodeOf(each)
+    );
+  }
+
+  /** Boots a new machine unless a class has a spare, and waits until the server lists it. */
+  async plugIn(): Promise<Machine> {
+    const machine = this.user.hasClass && this.#findSpare() ||
+      this.world.addMachine(this.user.version);
+    while (!peekResource(this.world.state, MachineStatus, machine.id)) await this.step();
+    return machine;
+  }
+
+  /** Stops the server, and restores its state unless a last call has outdated the backup. */
+  async restoreBackup(): Promise<boolean> {
+    const { world } = this;
+    await this.#stopServer();
+    if (world.backup === undefined) return false;
+    world.command("restore the server");
+    this.#watch?.abort();
+    this.#watch = undefined;
+    await world.restore(world.backup);
+    await beginRestoreChecks(world.state, world.nowMs);
+    return true;
+  }
+
+  async #stopServer(): Promise<void> {
+    await this.server?.kill();
+    this.server = undefined;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    Reflect.deleteProperty(longLoops, "isSpent");
+    this.#watch?.abort();
+    await this.#stopServer();
+    await this.world.state.close();
+  }
+}
