@@ -47,7 +47,8 @@ export const RolloutReason = defineReasons({
     severity: "blocked",
     message: "the server state was restored from a backup, and the machine has not been read yet",
     description: "After a state restore, a machine is not changed before the server has read it.",
-    nextStep: "Batuta continues when it has read the machine. The RestoreCheck shows any error.",
+    nextStep: "Batuta continues when it has read the machine. The RestoreCheck shows any error. " +
+      "To finish the removal of a machine that is dead, release it.",
     command: "batuta ctl get restorechecks <cluster> -o yaml",
   },
   WaitingForRolloutSlot: {
