@@ -51,9 +51,9 @@ export interface Api {
 
 const WRITES: readonly PropertyKey[] = ["create", "update", "teardown", "destroy"];
 
-/** @param mayCrash Throws if the process is dead. It is called before and after each write. */
-export function createApi({ world, signal }: Network, ports: Ports, mayCrash: () => void): Api {
-  const state = withCommitDelay(world.state, mayCrash);
+/** @param mayFail Throws if the process is dead, or the store fails. Runs before and after each write. */
+export function createApi({ world, signal }: Network, ports: Ports, mayFail: () => void): Api {
+  const state = withCommitDelay(world.state, mayFail);
   const authorizer = createAuthorizer(CATALOGUE);
   void authorizer.run(state, signal);
   const base = {
@@ -93,17 +93,17 @@ function unexpected(): Promise<never> {
 }
 
 /** As with a store on a disk, the controllers act on one write before a request makes the next. */
-function withCommitDelay(state: StateCore, mayCrash: () => void): StateCore {
+function withCommitDelay(state: StateCore, mayFail: () => void): StateCore {
   return new Proxy(state, {
     get(target, key) {
       const member: unknown = Reflect.get(target, key);
       if (typeof member !== "function") return member;
       if (!WRITES.includes(key)) return member.bind(target);
       return async (...args: unknown[]): Promise<unknown> => {
-        mayCrash();
+        mayFail();
         const result = await member.apply(target, args);
         await nextTick();
-        mayCrash();
+        mayFail();
         return result;
       };
     },

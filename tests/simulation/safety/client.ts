@@ -14,7 +14,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Api } from "./api.ts";
-import type { Server } from "./server.ts";
+import { LOST, type Server } from "./server.ts";
 import type { World } from "./world.ts";
 
 /** What a user knows after a request. One that was `interrupted` may have had any part of its effect. */
@@ -64,7 +64,7 @@ export class Client {
     }
     const error = await ending;
     if (error === undefined) return "done";
-    if (server.isDead || error instanceof PartialWrite) {
+    if (server.isDead || error instanceof PartialWrite || String(error).includes(LOST.message)) {
       world.record("reply: interrupted");
       return "interrupted";
     }

@@ -65,7 +65,8 @@ import type { Oracle } from "./oracle.ts";
 import { createPorts, type Ports } from "./ports.ts";
 import type { World } from "./world.ts";
 
-const LOST = new CodedError("unavailable", "The message is lost");
+/** The error of a call or a write whose outcome is unknown. */
+export const LOST = new CodedError("unavailable", "The message is lost");
 
 /** More writes at one instant are a busy loop. */
 const WRITES_PER_MACHINE = 1_000;
@@ -114,7 +115,7 @@ export class Server {
     this.api = createApi(network, ports, () => {
       if (--this.#requestPointsLeft < 0) this.#pointsLeft = -1;
       this.#countWrite();
-      mayFail(0, true);
+      mayFail(0.1, true);
     });
     this.#runtime = startRuntime({
       state,
