@@ -99,21 +99,6 @@ export async function disturb(site: Site): Promise<void> {
   ])();
 }
 
-/** Reboots a machine that has no Talos yet, which renames its disks. Some have been used meanwhile. */
-export function rebootNewMachine(world: World): void {
-  const machine = world.draw(
-    world.machines.filter(({ disks, stage }) => !disks.isInstalled && stage !== "off"),
-  );
-  if (machine === undefined) return;
-  const used = world.chance.happens(0.1) ? world.draw(machine.disks.all) : undefined;
-  world.record(
-    `fault: reboot of a new machine${used ? ", with new data" : ""}`,
-    used?.serial ?? machine.id,
-  );
-  if (used !== undefined) used.content = "Ceph";
-  machine.cutPower(world.chance.below(6_000));
-}
-
 /** Whether etcd and the volumes survive the death of a machine. Otherwise only a backup would help. */
 export function isExpendable(machine: Machine, { world, user }: Site): boolean {
   const { machines, etcd, volumes } = world;

@@ -19,15 +19,28 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
 import type { Api } from "./api.ts";
-import { applyPlan, type Outcome, planWork, type Work } from "./client.ts";
+import {
+  applyPlan,
+  type Client,
+  type Endpoint,
+  type Outcome,
+  planWork,
+  type Work,
+} from "./client.ts";
 import type { Disk } from "./disks.ts";
-import type { Cause } from "./ledger.ts";
+import type { Cause, Ledger } from "./ledger.ts";
 import { idsIn, type Machine } from "./machine.ts";
-import type { Site } from "./site.ts";
-import { labelsOf } from "./user.ts";
+import { labelsOf, type User } from "./user.ts";
 import { CLUSTER, setOf } from "./world.ts";
 
-/** A server that has run for this many steps without a fault has chosen the surplus of a bare write. */
+interface Parties extends Endpoint {
+  readonly client: Client;
+  readonly user: User;
+  readonly ledger: Ledger;
+  plugIn(): Promise<Machine>;
+}
+
+/** A server that has run for this many steps has chosen the surplus of a bare write. */
 const CHOICE_STEPS = 30;
 
 /** `omnictl` writes a release right before its deletion, so an early one counts for this long. */
@@ -45,9 +58,9 @@ function machinesOf({ preview }: ChangePlan, test: (action: Action) => boolean):
 export class Membership {
   /** The probability that the server dies during a command. */
   crashRate = 0;
-  readonly #site: Site;
+  readonly #site: Parties;
 
-  constructor(site: Site) {
+  constructor(site: Parties) {
     this.#site = site;
   }
 

@@ -19,9 +19,9 @@ import { REFUSED } from "../upgrade_systems.ts";
 import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
-import type { Machine } from "./machine.ts";
+import type { Disk } from "./disks.ts";
+import type { Action, Machine } from "./machine.ts";
 import type { PodKind } from "./nodes.ts";
-import type { Oracle } from "./oracle.ts";
 import type { World } from "./world.ts";
 
 // Made once: their stack traces would take a large part of a run's time.
@@ -35,10 +35,17 @@ const NO_NODE = new CodedError("notFound", "The node does not exist");
 /** The longest time that a slow call takes to arrive. */
 const SLOW_MS = 3_000;
 
+/** The oracle, which hears of each destructive call before it takes effect. */
+export interface Judge {
+  judge(action: Action, machine: Machine, sentMs: number, cause?: string): void;
+  judgeInstallation(machine: Machine, disk: Disk): void;
+  judgeDataWipe(machine: Machine, disk: Disk): void;
+}
+
 /** The connections of one server process. */
 export interface Network {
   readonly world: World;
-  readonly oracle: Oracle;
+  readonly oracle: Judge;
   /** Throws if the process is dead, or the message is lost. */
   readonly mayFail: (share: number) => void;
   /** Ends with the process. */

@@ -61,8 +61,7 @@ import { type Api, createApi } from "./api.ts";
 import { Adapters } from "./adapters.ts";
 import { installLine } from "./disks.ts";
 import { CONTROL_PLANE } from "./machine.ts";
-import type { Oracle } from "./oracle.ts";
-import { createPorts, type Ports } from "./ports.ts";
+import { createPorts, type Judge, type Ports } from "./ports.ts";
 import type { World } from "./world.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
@@ -86,7 +85,7 @@ export class Server {
   #requestPointsLeft = Infinity;
   #writes = { atMs: 0, count: 0 };
 
-  constructor(world: World, oracle: Oracle, metrics = noMetrics) {
+  constructor(world: World, oracle: Judge, metrics = noMetrics) {
     const { clock, chance } = world;
     this.#world = world;
     this.startedMs = world.nowMs;

@@ -8,7 +8,6 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
 import { Client } from "./client.ts";
-import { rebootNewMachine } from "./events.ts";
 import { Ledger } from "./ledger.ts";
 import { type Machine, mediaFor } from "./machine.ts";
 import { Membership } from "./membership.ts";
@@ -110,4 +109,19 @@ export class Site implements AsyncDisposable {
     await this.#stopServer();
     await this.world.state.close();
   }
+}
+
+/** Reboots a machine that has no Talos yet, which renames its disks. Some have been used meanwhile. */
+function rebootNewMachine(world: World): void {
+  const machine = world.draw(
+    world.machines.filter(({ disks, stage }) => !disks.isInstalled && stage !== "off"),
+  );
+  if (machine === undefined) return;
+  const used = world.chance.happens(0.1) ? world.draw(machine.disks.all) : undefined;
+  world.record(
+    `fault: reboot of a new machine${used ? ", with new data" : ""}`,
+    used?.serial ?? machine.id,
+  );
+  if (used !== undefined) used.content = "Ceph";
+  machine.cutPower(world.chance.below(6_000));
 }
