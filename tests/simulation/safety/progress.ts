@@ -20,7 +20,7 @@ import type { Site } from "./site.ts";
 import { setOf } from "./world.ts";
 
 /** What a user does about a reason, for the machines that the wait is about or names. */
-type Advice = (site: Site, named: readonly Machine[]) => unknown;
+type Advice = (site: Site, named: readonly Machine[], message?: string) => unknown;
 
 const revive: Advice = async ({ world, membership }, named) => {
   for (const machine of named) {
@@ -140,6 +140,10 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   TalosUpgradeFailed: (site, named) =>
     site.user.hasBadVersion ? rollBack(site, named) : site.user.retryUpgrade(),
   UpgradeNotPossible: (site) => refill(site, true),
+  EtcdMemberWithoutMachine: async ({ user }, _named, message = "") => {
+    if (message.includes("is paused")) await user.hold("pause", false);
+    if (message.includes("is locked")) await user.hold("lock", false);
+  },
   EtcdQuorumAtRisk: reviveControlPlanes,
   LastHealthyApiServer: reviveControlPlanes,
   WaitingForRestoreCheck: releaseDead,
@@ -183,7 +187,11 @@ export async function followAdvice(
   if (ageMs < gracePeriodMs(code, site)) return false;
   if (NO_EXCUSE_FOR_A_REVERT.includes(code) && listUnreverted(site).length > 0) return false;
   const words = new Set([id, ...idsIn(reason)]);
-  await ADVICE[code]?.(site, site.world.machines.filter((machine) => words.has(machine.id)));
+  await ADVICE[code]?.(
+    site,
+    site.world.machines.filter((machine) => words.has(machine.id)),
+    reason,
+  );
   return true;
 }
 

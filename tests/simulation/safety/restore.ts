@@ -28,6 +28,7 @@ export async function restore(site: Site, backupMs: number): Promise<void> {
     const { phase, annotations = {} } = user.nodeOf(machine) ?? {};
     // The user expects a restore to lose the requests since its backup.
     if (phase === "running" && !(ANNOTATION_REPLACE in annotations)) ledger.excuse(machine.id);
+    if (phase === undefined) ledger.disks.planned.delete(machine.id);
   }
   const check = () => peekResource(world.state, RestoreCheck, CLUSTER)?.spec;
   const restoredMs = world.nowMs;
