@@ -38,6 +38,8 @@ export async function restore(site: Site, backupMs: number): Promise<void> {
     for (const text of new Set(check()?.differences).difference(handled)) {
       handled.add(text);
       world.note(text);
+      // A simulated machine installs the version of its media, which may be newer than the cluster's.
+      user.version = /Talos version is now ([\d.]+)/.exec(text)?.[1] ?? user.version;
       const machine = world.machines.find(({ id }) => id === idsIn(text)[0]);
       if (machine === undefined) continue;
       if (!text.includes("--cancel") || !ledger.findObjection(machine.id)) continue;
