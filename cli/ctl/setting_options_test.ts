@@ -33,3 +33,18 @@ Deno.test("a value keeps its letter case only where that has a meaning", () => {
     },
   );
 });
+
+Deno.test('"none" and "off" are not stored as a kernel argument or an image', () => {
+  for (const name of ["kernel-args", "probe-image", "overlay", "auto-revert"]) {
+    for (const word of ["none", "Off"]) {
+      deepStrictEqual(set({ [`batuta.altlinux.org/${name}`]: "old" }, `--${name}`, word), {});
+    }
+  }
+});
+
+Deno.test('a switch takes "on" and "off"', () => {
+  deepStrictEqual(
+    ["on", "OFF"].flatMap((word) => Object.values(set({}, "--default-backups", word))),
+    ["true", "false"],
+  );
+});

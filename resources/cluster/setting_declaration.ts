@@ -30,8 +30,8 @@ export interface Setting {
   readonly isMultiline?: true;
   /** The text to show for an absent annotation. */
   readonly fallback?: string;
-  /** Like "default", this value of the option removes the annotation. */
-  readonly resetWord?: string;
+  /** Like "default", the values "none" and "off" of the option remove the annotation. */
+  readonly isOptional?: true;
   /** Whether nothing is lost if a file drops this value, such as the trigger of a past retry. */
   readonly mayBeOmitted?: (text: string) => boolean;
   /** A MachineSet or a MachineSetNode may override the cluster's value. */

@@ -19,12 +19,13 @@ export function isPlainSetting(setting: Setting): setting is PlainSetting {
 
 /** The annotation's value for a typed text; `undefined` removes the annotation. */
 export function readTypedValue(
-  { syntax, resetWord, read }: Setting,
+  { syntax, choices, isOptional, read }: Setting,
   typed: string,
 ): string | undefined {
   const text = typed.trim();
   const lower = text.toLowerCase();
-  if (lower === "default" || lower === resetWord) return undefined;
+  if (lower === "default" || isOptional && /^(?:none|off)$/.test(lower)) return undefined;
+  if (choices?.includes("true") && /^(?:on|off)$/.test(lower)) return String(lower === "on");
   // Letter case is kept wherever it can have a meaning.
   if (!syntax?.[1](lower)) return text;
   return !syntax[1](text) || read !== undefined && read(lower) === read(text) ? lower : text;

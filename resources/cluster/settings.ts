@@ -149,6 +149,7 @@ export const SETTINGS = {
     label: "Patch releases",
     group: "Upgrades",
     flag: "--patch-releases <owner>",
+    isOptional: true,
     choices: ["channel"],
     description: "`channel` lets the release channel upgrade a cluster that a git source manages.",
     syntax: ['"channel"; remove the annotation to pin the versions', (text) => text === "channel"],
@@ -165,6 +166,7 @@ export const SETTINGS = {
     label: "Auto-revert",
     group: "Safety",
     flag: "--auto-revert <duration>",
+    isOptional: true,
     description:
       "reverts a config patch after it has broken a machine for this long, such as `1m`.",
     syntax: [
@@ -178,6 +180,7 @@ export const SETTINGS = {
     label: "Probe image",
     group: "Safety",
     flag: "--probe-image <image>",
+    isOptional: true,
     description:
       "an image with Perl for the pods that test the pod network; the kubelet's by default.",
     syntax: [
@@ -218,7 +221,7 @@ export const SETTINGS = {
     flag: "--health-checks <checks>",
     isMultiline: true,
     fallback: "none",
-    resetWord: "none",
+    isOptional: true,
     description:
       "conditions that must hold before a machine is taken down: `rook-ceph`, `longhorn`, " +
       "`cloudnative-pg`, or a YAML list of CEL checks.",
@@ -265,6 +268,7 @@ export const SETTINGS = {
     label: "Reboot anyway",
     group: "Disruptions",
     flag: "--reboot-anyway <when>",
+    isOptional: true,
     mayBeOmitted: (text) => text !== "always",
     description: "`always`, or a Talos version. The machine reboots when its drain times out.",
     isPerMachine: true,
@@ -278,6 +282,7 @@ export const SETTINGS = {
     label: "Base schematic",
     group: "Images",
     flag: "--schematic <id>",
+    isOptional: true,
     description: "the ID of the base schematic.",
     isPerMachine: true,
     syntax: [
@@ -290,6 +295,7 @@ export const SETTINGS = {
     label: "Kernel arguments",
     group: "Images",
     flag: "--kernel-args <arguments>",
+    isOptional: true,
     description:
       "the extra kernel arguments of machines without KernelArgs. Empty keeps their own.",
     isPerMachine: true,
@@ -304,6 +310,7 @@ export const SETTINGS = {
     label: "Board overlay",
     group: "Images",
     flag: "--overlay <yaml>",
+    isOptional: true,
     isMultiline: true,
     description:
       "YAML with the `name`, `image` and `options` of a board's overlay. Absent fields " +
@@ -316,6 +323,7 @@ export const SETTINGS = {
     label: "Custom installer",
     group: "Images",
     flag: "--installer-image <image>",
+    isOptional: true,
     description: "a custom installer for installations and upgrades: a repository, or an image " +
       "with `{{.Version}}` in its tag. Empty selects the cluster's image factory.",
     isPerMachine: true,
