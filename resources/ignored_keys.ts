@@ -57,6 +57,7 @@ const PRIMARY_LABEL = `${PREFIX}primary`;
 const DECLARED: ReadonlySet<unknown> = new Set([...Object.values(declared), PRIMARY_LABEL]);
 
 function whyIgnored(type: string, field: Field, key: string): string | undefined {
+  if (!key.toLowerCase().startsWith(PREFIX)) return undefined;
   const pool = declared.ANNOTATION_ADDRESS_POOL;
   const base = key.startsWith(`${pool}.`) ? pool : key;
   const kinds = Object.entries(USER_ANNOTATIONS).flatMap(([kind, keys]) =>
@@ -96,7 +97,7 @@ export function listIgnoredKeys(
   const found: IgnoredKey[] = [];
   for (const field of FIELDS) {
     for (const [key, value] of Object.entries(metadata[field])) {
-      if (!key.toLowerCase().startsWith(PREFIX) || stored?.[field][key] === value) continue;
+      if (stored?.[field][key] === value) continue;
       const problem = whyIgnored(metadata.type, field, key);
       if (problem !== undefined) {
         found.push({ path: `metadata.${field}[${JSON.stringify(key)}]`, problem });
@@ -105,6 +106,17 @@ export function listIgnoredKeys(
     }
   }
   return found;
+}
+
+/** A copy without the ignored keys that are new, compared with `stored`. */
+export function withoutIgnoredKeys(metadata: Metadata, stored?: Pick<Metadata, Field>): Metadata {
+  const kept = (field: Field) =>
+    Object.fromEntries(
+      Object.entries(metadata[field]).filter(([key, value]) =>
+        stored?.[field][key] === value || whyIgnored(metadata.type, field, key) === undefined
+      ),
+    );
+  return { ...metadata, annotations: kept("annotations"), labels: kept("labels") };
 }
 
 /** With `risks.strictSettings`, refuses a newly written key that has no effect. */

@@ -8,8 +8,10 @@ import type { StateView } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { isAs, revertOf } from "../../../controllers/shared/revert.ts";
+import { listIgnoredKeys, withoutIgnoredKeys } from "../../../resources/ignored_keys.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
+import { hasStrictSettings } from "../../view/preview/settings.ts";
 import type { Expansion } from "./expansion.ts";
 
 /** @param view The resources that the caller may read. */
@@ -24,14 +26,23 @@ export function expandRevert(view: StateView, change: PastChange): Expansion {
   }
   const ref = refOf(type, change.id);
   const stored = view.peek(ref);
+  const { verb, resource } = revertOf(type, change, stored?.metadata);
+  // Validation would refuse these keys, and nobody can correct them in the history.
+  const ignored = hasStrictSettings(view)
+    ? listIgnoredKeys(resource.metadata, stored?.metadata)
+    : [];
+  const metadata = ignored.length > 0
+    ? withoutIgnoredKeys(resource.metadata, stored?.metadata)
+    : resource.metadata;
   const notes = isAs(type, stored, before) ? [] : [
     !isAs(type, stored, after) &&
     "The resource was changed again later. The later changes are also reverted.",
     before !== undefined && stored === undefined &&
     "The resource is created again. Data that was deleted or wiped with it is not restored.",
+    ...ignored.map(({ path }) => `${path} had no effect, and is not restored.`),
   ];
   return {
-    changes: [changeMessageOf(revertOf(type, change, stored?.metadata))],
+    changes: [changeMessageOf({ verb, resource: { ...resource, metadata } })],
     notes: notes.flatMap((text) => text ? { ref, text } : []),
   };
 }
