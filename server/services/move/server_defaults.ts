@@ -21,10 +21,12 @@ export function safeguardsOf(state: StateView, name: string): string[] {
     "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
     "risks.automaticRollback": risks?.automaticRollback,
     "risks.canaryReboots": risks?.canaryReboots,
+    "risks.confirmDiskOverwrite": risks?.confirmDiskOverwrite,
     "risks.deletionProtection": risks?.deletionProtection &&
       (!cluster || settingsOf(cluster.metadata).deletionProtection === undefined),
     "risks.requireAcknowledgement": risks?.requireAcknowledgement,
     "risks.strictDisruptions": risks?.strictDisruptions,
+    "risks.strictSettings": risks?.strictSettings,
   }).filter(([, isOn]) => isOn).map(([key]) => key);
 }
 
