@@ -97,37 +97,42 @@ async function describeBasics(state: State, id: string): Promise<Description> {
   return { data, text };
 }
 
+/** All settings of a cluster, in sections. */
+export async function describeCluster(state: State, id: string): Promise<Description> {
+  const rules = (await findResource(state, ClusterMaintenance, id))?.spec ??
+    create(ClusterMaintenance.schema);
+  const section = async (key: string, heading: string, described: Promise<Description>) => (
+    { key, heading, ...await described }
+  );
+  const { metadata } = await readCluster(state, id);
+  const group = async (key: string, heading: SettingGroup, described: Promise<Description>) => {
+    const { data, text } = await described;
+    const fields = fieldsOf(settingsIn(heading).filter(isPlainSetting), metadata);
+    return { key, heading, data, text: text + formatFields(fields) };
+  };
+  const [basics, ...sections] = await Promise.all([
+    describeBasics(state, id),
+    group("channel", "Upgrades", describeChannel(state, id)),
+    section("contract", "Version contract", describeContract(state, id)),
+    group("images", "Images", describeImages(state, id)),
+    section("disruptions", "Disruptions", describeDisruptions(state, id)),
+    section("maintenance", "Maintenance", describeMaintenance(state, id, rules)),
+    section("repair", "Auto-repair", describeRepairs(state, id, rules)),
+  ]);
+  const parts = Object.fromEntries(sections.map(({ key, data }) => [key, data]));
+  const text = basics.text +
+    sections.map(({ heading, text }) => `\n${heading}:\n${text.replace(/^(?=.)/gm, "  ")}`)
+      .join("");
+  return { data: { cluster: id, ...basics.data, ...parts }, text };
+}
+
 /** Prints the settings of a cluster. */
 export async function runClusterShow(
   word: string | undefined,
   options: ConnectOptions & OutputOptions,
 ): Promise<void> {
   await withState(options, async (state) => {
-    const id = await getCluster(state, word);
-    const rules = (await findResource(state, ClusterMaintenance, id))?.spec ??
-      create(ClusterMaintenance.schema);
-    const section = async (key: string, heading: string, described: Promise<Description>) => (
-      { key, heading, ...await described }
-    );
-    const { metadata } = await readCluster(state, id);
-    const group = async (key: string, heading: SettingGroup, described: Promise<Description>) => {
-      const { data, text } = await described;
-      const fields = fieldsOf(settingsIn(heading).filter(isPlainSetting), metadata);
-      return { key, heading, data, text: text + formatFields(fields) };
-    };
-    const [basics, ...sections] = await Promise.all([
-      describeBasics(state, id),
-      group("channel", "Upgrades", describeChannel(state, id)),
-      section("contract", "Version contract", describeContract(state, id)),
-      group("images", "Images", describeImages(state, id)),
-      section("disruptions", "Disruptions", describeDisruptions(state, id)),
-      section("maintenance", "Maintenance", describeMaintenance(state, id, rules)),
-      section("repair", "Auto-repair", describeRepairs(state, id, rules)),
-    ]);
-    const parts = Object.fromEntries(sections.map(({ key, data }) => [key, data]));
-    print(options.output, { cluster: id, ...basics.data, ...parts }, () =>
-      basics.text +
-      sections.map(({ heading, text }) => `\n${heading}:\n${text.replace(/^(?=.)/gm, "  ")}`)
-        .join(""));
+    const { data, text } = await describeCluster(state, await getCluster(state, word));
+    print(options.output, data, () => text);
   });
 }
