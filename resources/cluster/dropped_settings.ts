@@ -22,7 +22,10 @@ function isAllocationSetting(type: string, key: string): boolean {
 }
 
 /** The keys of the settings that are in effect on `before`, and absent from `after`. */
-export function listDroppedSettings(before: Metadata | undefined, after: Metadata): string[] {
+export function listDroppedSettings(
+  before: Pick<Metadata, "annotations"> | undefined,
+  after: Pick<Metadata, "type" | "annotations">,
+): string[] {
   const isCluster = after.type === Cluster.type;
   if (!hasSettings(after)) return [];
   const ofAllocation = Object.keys(before?.annotations ?? {}).filter((key) =>

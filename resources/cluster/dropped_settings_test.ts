@@ -2,7 +2,6 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
-import { newMetadata } from "../../lib/cosi/typed.ts";
 import { Cluster } from "./cluster.ts";
 import { listDroppedSettings } from "./dropped_settings.ts";
 import { MachineSet, MachineSetNode } from "./machine_set.ts";
@@ -10,7 +9,7 @@ import { MachineSet, MachineSetNode } from "./machine_set.ts";
 Deno.test("an omitted pool, host name pattern or autoscaler limit is lost where it had an effect", () => {
   const dropped = (type: ResourceType): string[] => {
     const having = (...names: string[]) => ({
-      ...newMetadata(type, "a"),
+      type: type.type,
       annotations: Object.fromEntries(names.map((name) => [`batuta.altlinux.org/${name}`, "1"])),
     });
     const before = having("hostname-pattern", "address-pool", "address-pool.v6", "autoscaler-max");
