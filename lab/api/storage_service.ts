@@ -41,6 +41,8 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
         disks: boot.core.hardware.disks.map((disk) => ({
           size: BigInt(disk.sizeBytes),
           deviceName: `/dev/${disk.name}`,
+          model: disk.model ?? "",
+          serial: disk.serial ?? "",
           type: Disk_DiskType.SSD,
           systemDisk: systemDiskPath(boot.core.disk) === `/dev/${disk.name}`,
           readonly: disk.readonly ?? false,

@@ -11,8 +11,13 @@ import {
 } from "../../proto/gen/batuta/disk_pb.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../proto/gen/omni/specs_pb.ts";
 
+/** The fields that identify and describe a disk. */
+export type ReportedDisk =
+  & Pick<BlockDevice, "devPath" | "model" | "size" | "serial" | "wwid" | "busPath">
+  & Partial<Pick<BlockDevice, "linuxName" | "name" | "content">>;
+
 /** Some machines report only the name of a disk. */
-export function pathOfDevice({ devPath, linuxName, name }: BlockDevice): string {
+export function pathOfDevice({ devPath, linuxName, name = "" }: ReportedDisk): string {
   return pathOfName(devPath || linuxName || name);
 }
 
@@ -26,8 +31,8 @@ export function pathOfName(name: string): string {
  * path and its device path that no other disk of that size has. Virtual disks often have no serial
  * number, and USB enclosures repeat theirs.
  */
-export function identifyDisks(devices: readonly BlockDevice[]): InstallDisk[] {
-  const keysOf = ({ size, wwid, serial, busPath }: BlockDevice): string[] => [
+export function identifyDisks(devices: readonly ReportedDisk[]): InstallDisk[] {
+  const keysOf = ({ size, wwid, serial, busPath }: ReportedDisk): string[] => [
     ...wwid || serial ? [`${size}:${wwid || serial}`] : [],
     ...busPath ? [`${size}:${wwid || serial}:${busPath}`] : [],
   ];

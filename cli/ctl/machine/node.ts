@@ -99,7 +99,7 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const successor = options.with === undefined ? "" : await resolveMachine(state, options.with);
     const node = await findResource(state, MachineSetNode, machine);
     if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
-    const { leftByRelease, effects } = await operations.replace({
+    const { leftByRelease, effects, fingerprint } = await operations.replace({
       machine,
       successor,
       dryRun: true,
@@ -110,11 +110,17 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const plan = effects.map(names.inText);
     const asked = askToReplace(names.withUuid(machine), leftByRelease, releases);
     confirm({ ...asked, effects: [...asked.effects ?? [], ...plan] }, options);
-    await operations.replace({ machine, successor });
+    const started = await operations.replace({
+      machine,
+      successor,
+      ...willAsk(options) && { fingerprint },
+    });
     console.log(
       `machine ${word} is being replaced by ${options.with ?? "a machine from its machine class"}`,
     );
-    if (!willAsk(options)) console.log(`machine ${word}: ${plan.join("; ")}`);
+    if (!willAsk(options)) {
+      console.log(`machine ${word}: ${names.inText(started.effects.join("; "))}`);
+    }
     if (isAway && !releases) {
       const command = sh`batuta ctl machine release ${word}`;
       console.log(`it is not connected: its removal waits until it is back, or for "${command}"`);
@@ -181,17 +187,10 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
       return await cancel(operations, machine, `the removal of machine ${word}`, options);
     }
     const names = await readHostNames(state);
-    const wipe = async (dryRun: boolean): Promise<string[]> =>
-      (await operations.wipe({
-        machine,
-        disks: [...disks],
-        dataDisks: [...dataDisk],
-        zeroes,
-        dryRun,
-      }))
-        .effects.map(names.inText);
-    if (!yes) {
-      const effects = await wipe(true);
+    const request = { machine, disks: [...disks], dataDisks: [...dataDisk], zeroes };
+    const planned = yes ? undefined : await operations.wipe({ ...request, dryRun: true });
+    if (planned !== undefined) {
+      const effects = planned.effects.map(names.inText);
       if (!willAsk(options)) {
         throw new CodedError(
           "failedPrecondition",
@@ -202,7 +201,11 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
       }
       confirm({ effects, question: `Wipe machine ${names.withUuid(machine)}?` }, options);
     }
-    console.log(`machine ${word}: ${(await wipe(false)).join("; ")}`);
+    const { effects } = await operations.wipe({
+      ...request,
+      fingerprint: planned?.fingerprint ?? "",
+    });
+    console.log(`machine ${word}: ${names.inText(effects.join("; "))}`);
     if (options.wait && node !== undefined) await untilLeft(state, node, word, untilMs);
   });
 }

@@ -5,12 +5,19 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { DataDisk } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineDisk } from "../../../talos/volumes.ts";
+import { identifyDisks } from "../../../resources/machine/disks.ts";
 
-type Identity = Pick<DataDisk, "path" | "serial" | "size">;
+type Identity = Pick<DataDisk, "id" | "path" | "serial" | "size">;
 
-/** What a request stores about a disk. */
-export function identifyDisk({ spec }: MachineDisk): Identity {
-  return { path: spec.devPath, serial: spec.wwid || spec.serial, size: spec.size };
+/** The data disks among a machine's disks, as a request stores them. */
+export function identifyDataDisks(disks: readonly MachineDisk[]): Identity[] {
+  const specs = disks.filter(isDataDisk).map(({ spec }) => spec);
+  return identifyDisks(specs).map(({ id, path, serial, size }, at) => ({
+    id,
+    path,
+    serial: specs[at]?.wwid || serial,
+    size,
+  }));
 }
 
 /** Whether Talos would wipe a disk in a reset, as a user disk. */
@@ -19,7 +26,8 @@ export function isDataDisk({ isSystemDisk, spec }: MachineDisk): boolean {
 }
 
 /**
- * The present paths of the requested disks. One without a unique serial number must have kept its name.
+ * The present paths of the requested disks. One without an ID or a unique serial number
+ * must have kept its name.
  *
  * @throws CodedError `failedPrecondition` if a disk is missing.
  */
@@ -27,10 +35,12 @@ export function locateDataDisks(
   wanted: readonly Identity[],
   disks: readonly MachineDisk[],
 ): string[] {
-  const present = disks.filter(isDataDisk).map(identifyDisk);
-  return wanted.map(({ path, serial, size }) => {
+  const present = identifyDataDisks(disks);
+  return wanted.map(({ id, path, serial, size }) => {
     const alike = present.filter((disk) => disk.serial === serial && disk.size === size);
-    const found = serial !== "" && alike.length === 1
+    const found = id !== ""
+      ? alike.find((disk) => disk.id === id)
+      : serial !== "" && alike.length === 1
       ? alike[0]
       : alike.find((disk) => disk.path === path);
     if (found !== undefined) return found.path;

@@ -21,6 +21,19 @@ import {
 import { isMember } from "../../join/registered_machine.ts";
 import { clearMachine, type Operation, refusal } from "./operation.ts";
 import { deviceOf } from "./destructive_calls.ts";
+import { describeDisk, identifyDisks } from "../../../resources/machine/disks.ts";
+
+type IdentifiedDisk = Disk & { readonly id: string; readonly path: string };
+
+async function listDisks({ machines, id }: Operation): Promise<IdentifiedDisk[]> {
+  const disks = await machines.listDisks(id);
+  const found = identifyDisks(disks.map((disk) => ({ ...disk, devPath: disk.deviceName })));
+  return disks.map((disk, at) => ({
+    ...disk,
+    id: found[at]?.id ?? "",
+    path: `/dev/${deviceOf(disk)}`,
+  }));
+}
 
 /** Wipes the named disks, which are looked up in the machine's current disk list. */
 export async function wipeDisks(
@@ -33,7 +46,11 @@ export async function wipeDisks(
   authorizer.require(principal, "Operator");
   const check = () => clearMachine(operation, "wipeDisk", { free: whyInUse(operation) });
   check();
-  const chosen = choose(operation, await machines.listDisks(id), words);
+  const chosen = choose(operation, await listDisks(operation), words);
+  operation.checkReviewed?.(chosen.map(({ id }) => id));
+  const reported = identifyDisks(
+    peekResource(operation.state, MachineStatus, id)?.spec.hardware?.blockdevices ?? [],
+  );
   if (withZeroes && chosen.some(({ systemDisk }) => systemDisk)) {
     throw refusal(
       operation,
@@ -44,17 +61,21 @@ export async function wipeDisks(
   if (!dryRun) {
     const access = { full_method_name: call.path, machines: [id], disks: chosen.map(deviceOf) };
     authorizer.audit(call, principal, { type: "talos_access", details: { talos_access: access } });
-    // A machine set may have allocated the machine meanwhile.
-    for (const disk of chosen) await machines.wipeDisk(check(), disk, withZeroes);
+    for (const { id, path } of chosen) {
+      // During an earlier wipe, disks may have been renamed, or a set may have allocated the machine.
+      const disk = (await listDisks(operation)).find((each) => each.id === id);
+      if (disk === undefined) throw refusal(operation, `the disk that was ${path} is missing`);
+      await machines.wipeDisk(check(), disk, withZeroes);
+    }
   }
   const loss = withZeroes
     ? "is overwritten with zeroes, which can take hours"
     : "loses its partitions and file systems";
   return chosen.map((disk) =>
     disk.systemDisk
-      ? `/dev/${deviceOf(disk)} loses Talos and the node token: the machine reboots, comes back ` +
+      ? `${disk.path} loses Talos and the node token: the machine reboots, comes back ` +
         `only from boot media or the network, and may need "${sh`batuta ctl machine readmit ${id}`}"`
-      : `/dev/${deviceOf(disk)} (${Math.round(Number(disk.size) / 1e9)} GB) ${loss}`
+      : `${describeDisk({ ...reported.find(({ id }) => id === disk.id), ...disk })} ${loss}`
   );
 }
 
@@ -74,7 +95,11 @@ function whyInUse({ state, id }: Operation): string | undefined {
 }
 
 /** Resolves disk names. The system disk is sorted last, because wiping it reboots the machine. */
-function choose(operation: Operation, disks: readonly Disk[], words: readonly string[]): Disk[] {
+function choose(
+  operation: Operation,
+  disks: readonly IdentifiedDisk[],
+  words: readonly string[],
+): IdentifiedDisk[] {
   const writable = disks.filter((disk) => !disk.readonly && /^[\w-]+$/.test(deviceOf(disk)));
   const names = new Set(words.join().toLowerCase().replaceAll("/dev/", "").match(/[^\s,;]+/g));
   const unknown = [...names.difference(new Set(writable.map(deviceOf)))];
@@ -83,9 +108,7 @@ function choose(operation: Operation, disks: readonly Disk[], words: readonly st
       Number(a.systemDisk) - Number(b.systemDisk)
     );
   }
-  const offered = writable.map((disk) =>
-    `/dev/${deviceOf(disk)}${disk.systemDisk ? " (system)" : ""}`
-  );
+  const offered = writable.map((disk) => `${disk.path}${disk.systemDisk ? " (system)" : ""}`);
   const why = names.size === 0
     ? "it is in no cluster"
     : `it has no writable disk ${JSON.stringify(unknown.join(", ").slice(0, 200))}`;

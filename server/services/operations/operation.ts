@@ -25,6 +25,7 @@ import {
   type Operation as GuardedOperation,
 } from "../../../controllers/safety/disruption/guards.ts";
 import type { Configs } from "../../view/preview/configs.ts";
+import { createHash } from "node:crypto";
 
 /** The parts of the server that operations use. */
 export interface OperationParts extends MachineAccess {
@@ -50,6 +51,24 @@ export interface Operation extends Omit<OperationParts, keyof MachineAccess> {
   readonly id: string;
   readonly cluster: string | undefined;
   readonly dryRun: boolean;
+  /** Takes the IDs of the disks to erase, before any change. Throws unless the plan named those. */
+  readonly checkReviewed?: (disks: readonly string[]) => void;
+}
+
+/** Runs an operation that erases disks. `reviewed` is the fingerprint of its dry run, or empty. */
+export async function withFingerprint(
+  operation: Operation,
+  reviewed: string,
+  work: (operation: Operation) => Promise<string[]>,
+): Promise<{ effects: string[]; fingerprint: string }> {
+  let fingerprint = "";
+  const checkReviewed = (disks: readonly string[]): void => {
+    fingerprint = createHash("sha256").update(JSON.stringify(disks.toSorted())).digest("hex");
+    if (reviewed === "" || reviewed === fingerprint) return;
+    throw refusal(operation, "the disks to erase have changed since the plan; review a new plan");
+  };
+  const effects = await work({ ...operation, checkReviewed });
+  return { effects, fingerprint };
 }
 
 /** The error for a refused operation. */

@@ -11,7 +11,10 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import type { NodeReference } from "../../../controllers/safety/disruption/drain.ts";
-import { identifyDisk, isDataDisk } from "../../../controllers/lifecycle/removal/data_disks.ts";
+import {
+  identifyDataDisks,
+  isDataDisk,
+} from "../../../controllers/lifecycle/removal/data_disks.ts";
 import { targetOf } from "../../../controllers/shared/talos_target.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
@@ -207,7 +210,10 @@ export async function requestDataWipe(
     );
   }
   const chosen = disks.filter(({ name }) => names.has(name));
-  const dataDisks = chosen.map(identifyDisk);
+  const dataDisks = identifyDataDisks(disks).filter(({ path }) =>
+    chosen.some(({ spec }) => spec.devPath === path)
+  );
+  operation.checkReviewed?.(dataDisks.map(({ id }) => id));
   await putRequest(operation, Purpose.REMOVAL, { dataDisks });
   return chosen.map(({ spec, content }) =>
     `${

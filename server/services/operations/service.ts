@@ -26,7 +26,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 import { findNodes } from "../../proxy/talos/nodes.ts";
-import { type Operation, type OperationParts, refusal } from "./operation.ts";
+import { type Operation, type OperationParts, refusal, withFingerprint } from "./operation.ts";
 import { wipeDisks } from "./disks.ts";
 import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, startTask } from "./lifecycle.ts";
@@ -100,6 +100,14 @@ export function createOperationService(parts: OperationParts): Service {
       verb,
       (operation, request) => withClusterMutex(operation, () => work(operation, request)),
     );
+  const erase =
+    <R extends Request & { readonly fingerprint: string }>(verb: string, work: Work<R>) =>
+    (request: R, call: CallContext) =>
+      withFingerprint(
+        begin(parts, call, verb, { ...request, machine: readId("machine", request.machine) }),
+        request.fingerprint,
+        (operation) => work(operation, request),
+      );
   const healthGate = createHealthGate(parts);
   return implementService(MachineOperationService, {
     checkHealth: ({ machine, tolerated, baseline }, call) => {
@@ -122,7 +130,7 @@ export function createOperationService(parts: OperationParts): Service {
     lock: write("lock", (operation) => setLocked(operation, true)),
     unlock: write("unlock", (operation) => setLocked(operation, false)),
     replace: async (request, call) => ({
-      ...await serve("replace", (operation) => {
+      ...await erase("replace", (operation) => {
         const successor = request.successor && readId("successor", request.successor);
         return removeMember(operation, () => replace(operation, successor));
       })(request, call),
@@ -139,7 +147,7 @@ export function createOperationService(parts: OperationParts): Service {
         }),
       );
     },
-    wipe: serve(
+    wipe: erase(
       "wipe",
       (operation, { disks, dataDisks, zeroes }) => {
         if (zeroes && disks.length === 0) {

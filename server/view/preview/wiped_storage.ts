@@ -34,7 +34,9 @@ function describeRequestedDisks({ before, after }: PreviewContext, id: string): 
     return [];
   }
   const devices = peekResource(before, MachineStatus, id)?.spec.hardware?.blockdevices ?? [];
-  return request.spec.dataDisks.map(({ path, serial, size }) => {
+  return request.spec.dataDisks.map(({ id, path, serial, size }) => {
+    const identified = identifyDisks(devices).find((disk) => disk.id === id);
+    if (identified) return describeDisk(identified);
     const found = devices.find((disk) =>
       disk.devPath === path && (disk.wwid || disk.serial) === serial
     );

@@ -104,11 +104,13 @@ export async function planCalls(
   }
   const { method, group = "machine", words: [subcommand, ...flags], weight }: Operation =
     OPERATIONS[verb];
-  const spares = new Map<string, { alsoWipes: string }>();
+  const reviewed = new Map<string, { alsoWipes: string; fingerprint: string }>();
+  // The dry runs of several replacements all name the same free machine.
+  const sharesSuccessor = verb === "Replace" && rows.length > 1;
   const ask = ({ id }: MachineRow, dryRun: boolean) =>
     api.client(MachineOperationService)[method]({
       ...choices,
-      ...spares.get(id),
+      ...reviewed.get(id),
       machine: id,
       dryRun,
     }, {
@@ -118,7 +120,8 @@ export async function planCalls(
   await forEachConcurrently(rows, async (row) => {
     const reply = await ask(row, true).catch(formatError);
     answers.set(row, typeof reply === "string" ? reply : reply.effects);
-    if (typeof reply !== "string") spares.set(row.id, { alsoWipes: reply.alsoWipes });
+    if (typeof reply === "string" || sharesSuccessor) return;
+    reviewed.set(row.id, { alsoWipes: reply.alsoWipes, fingerprint: reply.fingerprint });
   });
   const skipped: string[] = [];
   const weakened = new Set<string>();
@@ -161,7 +164,7 @@ export async function planCalls(
     follow: taken.map(machineRef),
     independent: true,
     skipped,
-    weight: spares.values().some(({ alsoWipes }) => alsoWipes) ? "dataLoss" as const : weight,
+    weight: reviewed.values().some(({ alsoWipes }) => alsoWipes) ? "dataLoss" as const : weight,
   };
   const leaving = verb === "Replace" || verb === "Remove from cluster" ? taken : [];
   return await withOwners(api, plan, MachineSetNode, ...leaving.map(({ id }) => id));
