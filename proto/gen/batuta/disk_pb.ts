@@ -133,7 +133,7 @@ export const InstallDiskSchema: GenMessage<InstallDisk> = /*@__PURE__*/
  */
 export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
   /**
-   * As it was last seen.
+   * As it was last seen. Absent while none of several disks can be chosen.
    *
    * @generated from field: batuta.InstallDisk disk = 1;
    */
@@ -152,7 +152,8 @@ export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
   isOnlyDisk: boolean;
 
   /**
-   * The content differs from the content at the time of the choice.
+   * The content differs from the content at the time of the choice, or the disk was chosen only
+   * because the other disks went missing.
    *
    * @generated from field: bool has_changed = 4;
    */
