@@ -14,7 +14,7 @@ import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { EtcdBackupS3Config } from "../backup/backup_store.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../cluster/handover.ts";
-import { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
+import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "../cluster/machine_set.ts";
 import { isMove } from "../cluster/node_move_rules.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
 import { ConfigSecret } from "../config/config_secret.ts";
@@ -25,6 +25,10 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
 } from "../labels.ts";
 import { MachineInstallDiskConfig } from "../machine/installation.ts";
 import { MachineClass, MachineLabel } from "../machine/machine.ts";
@@ -38,6 +42,8 @@ import { ExtensionsConfiguration } from "../talos/extensions.ts";
 import { KernelArgs } from "../talos/kernel_args.ts";
 import { keyOf } from "./existing.ts";
 import { recordDraft, recordOf } from "./record.ts";
+import { InfraMachineConfig } from "../provider/infra_machine.ts";
+import { DisruptionRequest } from "../maintenance/disruption.ts";
 
 const STAGES = [
   // These three change no machine, and later changes refer to them.
@@ -121,6 +127,10 @@ const stageOfRecord: StageOfWrite = (draft, stored) => {
   return isSameBytes(union.protoSpec, draft.protoSpec) ? "prerequisite" : "other";
 };
 
+/** A cordon keeps a provider from wiping all disks of a machine that leaves. */
+const stageOfStaticMachine: StageOfWrite = (draft) =>
+  specsOf(InfraMachineConfig, draft)[0]?.cordoned ? "guard" : "other";
+
 type Row = readonly [type: ResourceType, write: Stage | StageOfWrite, deletion: Stage];
 
 const ROWS: readonly Row[] = [
@@ -133,6 +143,9 @@ const ROWS: readonly Row[] = [
   [KubernetesHealthCheck, "guard", "guard removal"],
   [NotificationSilence, "guard", "other"],
   [RiskAcknowledgement, "guard", "guard"],
+  [InfraMachineConfig, stageOfStaticMachine, "other"],
+  [DisruptionRequest, "other", "guard"],
+  [NodeForceDestroyRequest, "other", "guard"],
   [ConfigSecret, (_, stored) => stored ? "configuration" : "prerequisite", "other"],
   [ConfigPatch, "configuration", "configuration"],
   [ClusterSite, "configuration", "configuration"],
@@ -153,10 +166,26 @@ export function isOrderedByDifference(type: string): boolean {
   return typeof ROW_OF_TYPE.get(type)?.[1] === "function";
 }
 
-function stageOf({ ref, draft }: PendingChange, stored: ResourceDraft | undefined): Stage {
+/** The keys of the cluster, the set and the node that a resource configures. */
+function targetsOf({ metadata: { id, labels } }: ResourceDraft): string[] {
+  return [
+    { type: Cluster.type, id: labels[LABEL_CLUSTER] ?? "" },
+    { type: MachineSet.type, id: labels[LABEL_MACHINE_SET] ?? "" },
+    { type: MachineSetNode.type, id: labels[LABEL_CLUSTER_MACHINE] ?? labels[LABEL_MACHINE] ?? id },
+  ].map(keyOf);
+}
+
+function stageOf(
+  { ref, draft }: PendingChange,
+  stored: ResourceDraft | undefined,
+  deleted: ReadonlySet<string>,
+): Stage {
   const [, write = "other", deletion = "other"] = ROW_OF_TYPE.get(ref.type) ?? [];
-  if (draft === undefined) return deletion;
-  return typeof write === "string" ? write : write(draft, stored);
+  if (draft !== undefined) return typeof write === "string" ? write : write(draft, stored);
+  // Otherwise a machine that is about to leave would be reconfigured, or installed on another disk.
+  const leavesWithTarget = deletion === "configuration" && stored !== undefined &&
+    targetsOf(stored).some((key) => deleted.has(key));
+  return leavesWithTarget ? "membership" : deletion;
 }
 
 /**
@@ -183,11 +212,12 @@ export function inWriteOrder<T extends PendingChange>(
 ): T[][] {
   const commits: T[][] = [];
   const earlier = new Map<string, { draft: ResourceDraft | undefined; rank: number }>();
+  const deleted = new Set(changes.filter(({ draft }) => !draft).map(({ ref }) => keyOf(ref)));
   let stages = STAGES.map((): T[] => []);
   for (const change of changes) {
     const key = keyOf(change.ref);
     const last = earlier.get(key);
-    let rank = STAGES.indexOf(stageOf(change, last ? last.draft : findStored(change.ref)));
+    let rank = STAGES.indexOf(stageOf(change, last ? last.draft : findStored(change.ref), deleted));
     if (last !== undefined && last.rank > rank) {
       if (last.draft !== undefined) rank = last.rank;
       else {

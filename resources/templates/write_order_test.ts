@@ -5,13 +5,15 @@ import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import { type Content, draftOf, newMetadata } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../cluster/handover.ts";
-import { MachineSet, MachineSetNode } from "../cluster/machine_set.ts";
+import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "../cluster/machine_set.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
 import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE_SET,
 } from "../labels.ts";
 import { MachineInstallDiskConfig } from "../machine/installation.ts";
@@ -19,6 +21,7 @@ import { MachineClass } from "../machine/machine.ts";
 import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { inWriteOrder, type PendingChange } from "./write_order.ts";
+import { InfraMachineConfig } from "../provider/infra_machine.ts";
 
 function put<T extends ResourceType>(type: T, id: string, content: Content<T>): PendingChange {
   return { ref: refOf(type, id), draft: draftOf(type, newMetadata(type, id), content) };
@@ -67,6 +70,13 @@ const CASES: Record<string, [stored: PendingChange[], changes: PendingChange[], 
   "a set's strategy": [[set(1)], [set(1)], "set, patch"],
   "a changed class and size": [[CLASS, set(1)], [set(2), CLASS], "patch, class, set"],
   "a reboot": [[], [put(DisruptionRequest, "reboot", { spec: {} })], "patch, reboot"],
+  "a withdrawn disk wipe": [[], [remove(DisruptionRequest, "wipe")], "-wipe, patch"],
+  "a withdrawn release": [[], [remove(NodeForceDestroyRequest, "release")], "-release, patch"],
+  "a provider's cordon": [
+    [],
+    [put(InfraMachineConfig, "cordon", { spec: { cordoned: true } })],
+    "cordon, patch",
+  ],
   "a longer record": [[record("a")], [record("a", "b")], "record, patch"],
   "a shorter record": [[record("a", "b")], [record("a")], "patch, record"],
 };
@@ -90,4 +100,20 @@ Deno.test("changes of one resource keep their order", () => {
 Deno.test("the patch of a re-created cluster follows the old cluster's deletion", () => {
   const changes = [remove(Cluster, "cluster"), cluster("1"), node(), PATCH];
   strictEqual(orderOf([cluster("1")], changes), "-cluster, cluster, patch, node");
+});
+
+Deno.test("a machine keeps its configuration until the commit that removes it", () => {
+  const targets = [[Cluster, LABEL_CLUSTER], [MachineSet, LABEL_MACHINE_SET], [
+    MachineSetNode,
+    LABEL_CLUSTER_MACHINE,
+  ]] as const;
+  for (const [type, label] of targets) {
+    const stored = [put(ConfigPatch, "patch", { spec: {}, labels: { [label]: "own" } })];
+    const orderWith = (id: string) =>
+      orderOf(stored, [remove(type, id), remove(ConfigPatch, "patch")]);
+    strictEqual(orderWith("own"), "-own -patch");
+    strictEqual(orderWith("other"), "-patch, -other");
+  }
+  const changes = [remove(MachineSetNode, "id"), remove(MachineInstallDiskConfig, "id")];
+  strictEqual(orderOf([put(MachineInstallDiskConfig, "id", { spec: {} })], changes), "-id -id");
 });
