@@ -114,7 +114,7 @@ function skipReasonOf(device: BlockDevice, devPath: string, user: string | undef
 }
 
 /** The physical disks that are large enough, also those that a RAID or LVM uses. */
-function physicalDisksOf(disks: readonly CheckedDisk[]): readonly CheckedDisk[] {
+export function physicalDisksOf(disks: readonly CheckedDisk[]): readonly CheckedDisk[] {
   // Most devices that are built on other disks are not bootable, and may contain data.
   const plain = disks.filter(({ device, devPath, members }) =>
     members.length === 0 && skipReasonOf(device, devPath, undefined) === ""

@@ -29,6 +29,7 @@ import {
   checkDisks,
   chooseInstallDisk,
   isOnlyDisk,
+  physicalDisksOf,
   type SelectedDisk,
 } from "./install_disk.ts";
 import { chosenBy, DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
@@ -75,10 +76,25 @@ export function resolveInstallDisk(
       isOnlyDisk: isOnlyDisk(checkDisks(among), path),
     });
   };
-  const choice = stored?.inputsSha256 === inputsSha256
-    ? stored
-    : choose(withDataDisks(current?.spec.disksWhenFree ?? [], dataDiskIds)) ?? choose(devices);
-  return choice === undefined ? select(devices) : locate(choice, devices, wanted === undefined);
+  const earlier = stored?.inputsSha256 === inputsSha256 ? stored : undefined;
+  const whenFree = withDataDisks(current?.spec.disksWhenFree ?? [], dataDiskIds);
+  const planned = earlier?.disk ? earlier : choose(whenFree);
+  if (planned !== undefined) return locate(planned, devices, wanted === undefined);
+  // No plan has named any of several disks with data, so none is taken once the others are missing.
+  const hasChanged = earlier !== undefined || wanted === undefined &&
+      [whenFree, devices].some((among) => physicalDisksOf(checkDisks(among)).length > 1);
+  const choice = choose(devices);
+  if (choice !== undefined) {
+    return locate(
+      { ...choice, hasChanged: hasChanged && choice.isOnlyDisk },
+      devices,
+      wanted === undefined,
+    );
+  }
+  return {
+    ...select(devices),
+    ...hasChanged && { choice: create(InstallDiskChoiceSchema, { inputsSha256 }) },
+  };
 }
 
 /** The disks beside a system disk that could pass for an old operating system once that disk has failed. */

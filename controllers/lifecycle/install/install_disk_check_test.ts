@@ -237,3 +237,18 @@ Deno.test("a data disk does not pass for an old operating system after the boot 
   strictEqual(await machine.report(data), "");
   await rejects(machine.check("/dev/sda", data), /no disk is empty/);
 });
+
+Deno.test("one of two disks with data is not overwritten because the other goes missing", async () => {
+  const [first, second] = [{ ...A, content: SYSTEM }, { ...B, content: SYSTEM }];
+  for (const hasWaited of [true, false]) {
+    const machine = createMachine();
+    await machine.report(first, second);
+    machine.join();
+    if (hasWaited) strictEqual(await machine.report(first, second), "");
+    await machine.report();
+    await machine.report(second);
+    await rejects(machine.check("/dev/sda", second), /risk acknowledge/);
+    await machine.report(B);
+    strictEqual(await machine.hold(), undefined);
+  }
+});
