@@ -695,7 +695,7 @@ export interface Schemas {
   "batuta.CreateStagedUpgradeReply": { upgrade?: Schemas["batuta.StagedUpgradeInfo"]; fingerprint: string };
   "batuta.CreateStagedUpgradeRequest": { name: string; settings?: Schemas["batuta.StagedUpgradeSettings"]; dryRun: boolean; fingerprint: string };
   "batuta.CreateTokenRequest": { account: string; ttl: string; role: string; clusters: string[]; description: string };
-  "batuta.DataDisk": { path: string; serial: string; size: string };
+  "batuta.DataDisk": { path: string; serial: string; size: string; id: string };
   "batuta.DeferredChange": { id: string; before: string; after: string; needsReboot: boolean; isOrdered: boolean };
   "batuta.DeleteSecretReply": Record<string, never>;
   "batuta.DeleteSecretRequest": { cluster: string; name: string };
@@ -823,7 +823,7 @@ export interface Schemas {
   "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean };
   "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number };
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
-  "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string };
+  "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
   "batuta.OutcomeBaseline": { checks: string[]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
@@ -854,7 +854,7 @@ export interface Schemas {
   "batuta.RepairCase": { machine: string; step: string; since?: string; boot: string; waiting: string };
   "batuta.RepairEvent": { time?: string; machine: string; what: string; reason: string };
   "batuta.RepairRule": { after: string; replaceAfter: string; rebootOnly: boolean; outsideWindows: boolean };
-  "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string };
+  "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string };
   "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean };
   "batuta.RevertOperation": { change: string };
@@ -907,7 +907,7 @@ export interface Schemas {
   "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
-  "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean };
+  "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean; fingerprint: string };
   "batuta.usage.v1.Etcd": { leader: string; size: number; sizeInUse: number; hasLeader: boolean };
   "batuta.usage.v1.Filesystem": { device: string; mountedOn: string; size: number; used: number };
   "batuta.usage.v1.Interface": { name: string; received?: number; sent?: number; errors: number };
