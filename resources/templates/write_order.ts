@@ -44,6 +44,7 @@ import { keyOf } from "./existing.ts";
 import { recordDraft, recordOf } from "./record.ts";
 import { InfraMachineConfig } from "../provider/infra_machine.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
+import { RotateKubernetesCA, RotateTalosCA } from "../rotation/rotation.ts";
 
 const STAGES = [
   // These three change no machine, and later changes refer to them.
@@ -188,6 +189,19 @@ function stageOf(
   return leavesWithTarget ? "membership" : deletion;
 }
 
+/** The cluster whose lock would refuse a change instead of delaying it. */
+function findRefusingCluster(
+  { ref, draft }: PendingChange,
+  stored: ResourceDraft | undefined,
+): string | undefined {
+  if (ref.type === RotateTalosCA.type || ref.type === RotateKubernetesCA.type) {
+    return draft && ref.id;
+  }
+  if (ref.type !== MachineSet.type && ref.type !== MachineSetNode.type) return undefined;
+  const isRefused = draft === undefined || isMove(stored?.metadata, draft.metadata);
+  return isRefused ? stored?.metadata.labels[LABEL_CLUSTER] : undefined;
+}
+
 /**
  * Versions share the commit of the configuration, so that a machine gets both in one upgrade, and a
  * Cluster's guards are not late. So do moves, because patches may follow a machine to its new set,
@@ -204,7 +218,7 @@ function commitsOf<T>(stages: readonly T[][]): T[][] {
 /**
  * Sorts changes into groups, each of which should be one commit. Changes of one resource keep their
  * order. No change passes the re-creation of a deleted resource, because the deletion of a cluster
- * or a set would take that change with it.
+ * or a set would take that change with it. A cluster's lock passes no change that it would refuse.
  */
 export function inWriteOrder<T extends PendingChange>(
   changes: readonly T[],
@@ -213,11 +227,16 @@ export function inWriteOrder<T extends PendingChange>(
   const commits: T[][] = [];
   const earlier = new Map<string, { draft: ResourceDraft | undefined; rank: number }>();
   const deleted = new Set(changes.filter(({ draft }) => !draft).map(({ ref }) => keyOf(ref)));
+  const lockRanks = new Map<string | undefined, number>();
   let stages = STAGES.map((): T[] => []);
   for (const change of changes) {
     const key = keyOf(change.ref);
     const last = earlier.get(key);
-    let rank = STAGES.indexOf(stageOf(change, last ? last.draft : findStored(change.ref), deleted));
+    const stored = last ? last.draft : findStored(change.ref);
+    let rank = STAGES.indexOf(stageOf(change, stored, deleted));
+    if (stored && change.draft && has(ANNOTATION_CLUSTER_LOCKED, change.draft)) {
+      rank = Math.max(rank, lockRanks.get(change.ref.id) ?? 0);
+    }
     if (last !== undefined && last.rank > rank) {
       if (last.draft !== undefined) rank = last.rank;
       else {
@@ -226,6 +245,8 @@ export function inWriteOrder<T extends PendingChange>(
         for (const each of earlier.values()) each.rank = 0;
       }
     }
+    const cluster = findRefusingCluster(change, stored);
+    lockRanks.set(cluster, Math.max(rank, lockRanks.get(cluster) ?? 0));
     stages[rank]?.push(change);
     earlier.set(key, { draft: change.draft, rank });
   }

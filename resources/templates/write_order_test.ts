@@ -22,6 +22,7 @@ import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { inWriteOrder, type PendingChange } from "./write_order.ts";
 import { InfraMachineConfig } from "../provider/infra_machine.ts";
+import { RotateTalosCA } from "../rotation/rotation.ts";
 
 function put<T extends ResourceType>(type: T, id: string, content: Content<T>): PendingChange {
   return { ref: refOf(type, id), draft: draftOf(type, newMetadata(type, id), content) };
@@ -116,4 +117,20 @@ Deno.test("a machine keeps its configuration until the commit that removes it", 
   }
   const changes = [remove(MachineSetNode, "id"), remove(MachineInstallDiskConfig, "id")];
   strictEqual(orderOf([put(MachineInstallDiskConfig, "id", { spec: {} })], changes), "-id -id");
+});
+
+Deno.test("a cluster's lock stays behind an earlier change that it would refuse", () => {
+  const member = (set: string) =>
+    put(MachineSetNode, "node", {
+      spec: {},
+      labels: { [LABEL_CLUSTER]: "cluster", [LABEL_MACHINE_SET]: set },
+    });
+  const [stored, lock] = [[cluster("1"), member("a")], cluster("1", ANNOTATION_CLUSTER_LOCKED)];
+  strictEqual(orderOf(stored, [member("b"), lock]), "node cluster");
+  strictEqual(orderOf(stored, [remove(MachineSetNode, "node"), lock]), "-node cluster");
+  strictEqual(
+    orderOf(stored, [put(RotateTalosCA, "cluster", { spec: {} }), lock]),
+    "cluster cluster",
+  );
+  strictEqual(orderOf(stored, [lock, member("b")]), "cluster, node");
 });
