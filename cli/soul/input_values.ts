@@ -10,6 +10,12 @@
 import { formatError } from "../../lib/base/errors.ts";
 import { isMap, type Value, type ValueMap } from "../../lib/lang/template/values.ts";
 import { type Node, parseDocument } from "../../soulstack/destiny/document/node.ts";
+import { sourceError } from "../../soulstack/destiny/finding.ts";
+import {
+  describeNumericMode,
+  listOctalLiterals,
+  MODE_KEY,
+} from "../../soulstack/destiny/modules/numeric_mode.ts";
 import { Secrets } from "../../soulstack/destiny/secrets.ts";
 import { mapOf } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";
@@ -27,6 +33,16 @@ export function readMapFile(path: string | undefined): Node | undefined {
   const node = parseDocument(path, text);
   if (node === undefined || isMap(node.value)) return node;
   throw usageError(`"${path}" must contain a map in YAML or JSON, such as "name: value"`);
+}
+
+/** Returns the value of a document. Refuses a mode whose leading zero no later step could see. */
+export function checkedValueOf(document: Node | undefined, name = ""): Value | undefined {
+  for (const { key, node, losesZero } of document ? listOctalLiterals(document, name) : []) {
+    if (losesZero && MODE_KEY.test(key)) {
+      throw sourceError(node.place, "mode_not_a_string", describeNumericMode(key));
+    }
+  }
+  return document?.value;
 }
 
 /** Uses a file as the secret store. A numeric password keeps its exact text. */
@@ -54,9 +70,11 @@ export function readInput(
   files: readonly string[],
   words: readonly string[],
 ): ValueMap {
-  const fromFiles = files.map((file) => mapOf(readMapFile(file)?.value));
+  const fromFiles = files.map((file) => mapOf(checkedValueOf(readMapFile(file))));
   const fromWords = words.map((word, index): ValueMap => {
-    if (word.trimStart().startsWith("{")) return mapOf(parseDocument("--input", word)?.value);
+    if (word.trimStart().startsWith("{")) {
+      return mapOf(checkedValueOf(parseDocument("--input", word)));
+    }
     const [, name, text] = /^\s*([\w.-]+)\s*=(.*)$/s.exec(word) ?? [];
     if (name !== undefined && text !== undefined) {
       return { [name]: typed(text, contract.get(name), name) };
@@ -78,5 +96,5 @@ function typed(text: string, field: Typed | undefined, name: string): Value {
       typed(item, field.items, name)
     );
   }
-  return parseDocument(`--input ${name}`, text)?.value ?? (text.trim() || null);
+  return checkedValueOf(parseDocument(`--input ${name}`, text), name) ?? (text.trim() || null);
 }

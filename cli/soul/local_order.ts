@@ -19,7 +19,7 @@ import { mapOf } from "../../soulstack/destiny/value.ts";
 import { usageError } from "../usage.ts";
 import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
 import type { HostOptions } from "./host_options.ts";
-import { readInput, readMapFile } from "./input_values.ts";
+import { checkedValueOf, readInput, readMapFile } from "./input_values.ts";
 import type { Progress } from "./progress.ts";
 import { findState } from "./state_file.ts";
 
@@ -129,7 +129,7 @@ function operationOf(
       `"${file}" is the state of "${stored.name}", not of "${name}": --name must match the service instance in the state file`,
     );
   }
-  const spec = { input, essence: mapOf(readMapFile(options.essence)?.value) };
+  const spec = { input, essence: mapOf(checkedValueOf(readMapFile(options.essence))) };
   return {
     service,
     scenario,

@@ -14,7 +14,7 @@ import type { Value } from "../../lib/lang/template/values.ts";
 import { SourceError } from "../../soulstack/destiny/finding.ts";
 import { fitsJson, type Json, toJson } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";
-import { readInput, readMapFile, type Typed } from "../soul/input_values.ts";
+import { checkedValueOf, readInput, readMapFile, type Typed } from "../soul/input_values.ts";
 import { usageError } from "../usage.ts";
 import { type Fields, KeeperClient } from "./client.ts";
 import { readCredentials } from "./credentials.ts";
@@ -47,7 +47,10 @@ async function gather(
     Object.entries(given).map(([name, value]) => {
       if (name === "cloud_init_file") return ["cloud_init", readText(String(value))];
       if (name.endsWith("_file")) {
-        return [name.replace(/_file$/, ""), exactJson(readMapFile(String(value))?.value ?? {})];
+        return [
+          name.replace(/_file$/, ""),
+          exactJson(checkedValueOf(readMapFile(String(value))) ?? {}),
+        ];
       }
       return [verb.rename?.[name] ?? name, value];
     }),

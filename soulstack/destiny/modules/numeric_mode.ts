@@ -2,14 +2,34 @@
 
 /**
  * Recognizes a file mode that has lost its leading zero. YAML 1.2 reads `0750` as 750, which an
- * Ansible module applies as mode 1356. Input and state are stored as JSON, so only the number is
- * left to judge.
+ * Ansible module applies as mode 1356. The sources show how a number was written. Input and state
+ * are stored as JSON, so only the number is left to judge.
  *
  * @module
  */
 
+import type { Node } from "../document/node.ts";
+
 /** The names of parameters and variables that hold a file mode. */
 export const MODE_KEY = /(?:^|_)(?:mode|umask)$/;
+
+/** An integer that is written as `0750`, which loses its zero, or as `0o750`. */
+export interface OctalLiteral {
+  readonly key: string;
+  readonly node: Node;
+  readonly losesZero: boolean;
+}
+
+export function listOctalLiterals(node: Node, key = ""): OctalLiteral[] {
+  if (typeof node.value === "bigint") {
+    const isOctal = node.value > 7 && /^0o?[0-7]{2,5}$/.test(node.written);
+    return isOctal ? [{ key, node, losesZero: !node.written.includes("o") }] : [];
+  }
+  return [
+    ...node.items.flatMap((item) => listOctalLiterals(item, key)),
+    ...node.entries.entries().flatMap(([name, each]) => listOctalLiterals(each, name)),
+  ];
+}
 
 /** Whether the owner can read, no class exceeds the one before it, and each writer can read. */
 function isUsual(mode: number): boolean {

@@ -15,7 +15,12 @@ import { type Scope, valueIn } from "../expression/scope.ts";
 import type { Findings } from "../finding.ts";
 import { ANSIBLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
-import { describeNumericMode, mayBeOctalMode, MODE_KEY } from "../modules/numeric_mode.ts";
+import {
+  describeNumericMode,
+  mayBeOctalMode,
+  MODE_KEY,
+  type OctalLiteral,
+} from "../modules/numeric_mode.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fieldOf, textsOf } from "../value.ts";
 
@@ -59,17 +64,29 @@ function mayRemoveTree(module: string, given: ValueMap): boolean {
     !MODULE_STATES.has(module) && module.endsWith(".absent");
 }
 
-function isWrongMode({ key, value, node }: Scalar, scope: Scope): boolean {
-  if (typeof value === "string" || !MODE_KEY.test(key)) return false;
-  if (node.value === value) return /^0\d/.test(node.written);
+/** Returns the place to correct, if a number is a mode that has lost its leading zero. */
+function findWrongMode(
+  { key, value, node }: Scalar,
+  scope: Scope,
+  literals: readonly OctalLiteral[],
+): Node | undefined {
+  if (typeof value === "string" || !MODE_KEY.test(key)) return undefined;
+  if (node.written.match(/\b0\d+/g)?.some((text) => BigInt(text) === value)) return node;
+  if (node.value === value) return undefined;
+  const isIn = (values: Value = null) => textsOf(values).includes(String(value));
+  const written = literals.filter((each) => each.node.value === value);
+  if (written.length > 0) return written.find(({ losesZero }) => losesZero)?.node;
   // An inventory is YAML 1.1, so its numbers are those that Ansible would read.
-  const traits = fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "traits");
-  return mayBeOctalMode(key, value) && !textsOf(traits ?? null).includes(String(value));
+  if (isIn(fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "traits"))) return undefined;
+  // Only in stored values can this number also stand for 0511.
+  const isComputed = value === 0o777n &&
+    !["input", "incarnation"].some((name) => isIn(valueIn(scope, name)));
+  return mayBeOctalMode(key, value) && !isComputed ? node : undefined;
 }
 
 /** Returns the values of the parameters, and adds the refusals to `findings`. */
 export function renderParams(
-  { module, params, isUnlogged }: ModuleAction,
+  { module, params, isUnlogged, octalLiterals }: ModuleAction,
   scope: Scope,
   findings: Findings,
 ): ValueMap {
@@ -81,9 +98,8 @@ export function renderParams(
     if (param === "vars") continue;
     for (const scalar of scalarsOf(param, given[param] ?? null, cell.node)) {
       const { key, value, node } = scalar;
-      if (module === ANSIBLE && isWrongMode(scalar, scope)) {
-        findings.error(node.place, "mode_not_a_string", describeNumericMode(key));
-      }
+      const wrong = module === ANSIBLE && findWrongMode(scalar, scope, octalLiterals);
+      if (wrong) findings.error(wrong.place, "mode_not_a_string", describeNumericMode(key));
       if (typeof value !== "string" || node.value === value) continue;
       const shown = emptyValues.showEmptySegment(value, allowsPrefix);
       if (shown === undefined || !isPath(module, given, param, scalar)) continue;

@@ -104,17 +104,34 @@ Deno.test("a mode that has lost its leading zero does not reach an Ansible modul
   const chmod = (value: string, item = "1") =>
     `{module: ansible.builtin.file, loop: {items: [${item}]}, params: {mode: "\${ ${value} }"}}`;
   const modes =
-    "400 440 444 500 511 550 555 600 620 640 644 660 664 700 711 750 755 775 777 1777 2750 2775 4755"
+    "40 400 420 440 444 500 511 550 555 600 620 640 644 660 664 700 711 750 755 775 777 1777 2750 2775 4755"
       .split(" ");
   for (
     const task of [
       ...modes.map((mode) => chmod("item", `0${mode}`)),
-      ...["input.bits", "vars.bits", "essence.bits"].map((name) => chmod(name)),
+      ...["0420", "input.bits", "vars.bits", "essence.bits"].map((name) => chmod(name)),
       "{module: core.ansible.run, params: {module: a.b.c, args: {directory_mode: 0420}}}",
     ]
   ) match(refusalOf(task), /mode_not_a_string/, task);
-  for (const item of ["'0750'", "0o750", "0o644", "0o640", "0o2775", "0o1777", "4", "u+x"]) {
+  for (
+    const item of [
+      "'0750'",
+      "0o777",
+      "0o620",
+      "0o750",
+      "0o644",
+      "0o640",
+      "0o2775",
+      "0o1777",
+      "4",
+      "u+x",
+    ]
+  ) {
     strictEqual(refusalOf(chmod("item", item)), "", item);
+  }
+  strictEqual(refusalOf(chmod("512 - item")), "");
+  for (const bits of [511n, 750n]) {
+    match(refusalOf(chmod("input.bits"), { input: { bits } }), /mode_not_a_string/);
   }
   const hosts = [{ ...member("a"), traits: { bits: 0o777n } }];
   strictEqual(refusalOf(chmod("soulprint.self.traits.bits"), { hosts }), "");

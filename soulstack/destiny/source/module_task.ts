@@ -126,6 +126,7 @@ export function readModuleAction(
       state?.result.includes("exit_code") === true &&
       !node.get("failed_when") && !retry?.get("until"),
     protectsDependents: unit.manifest?.get("protect_dependents")?.value === true,
+    octalLiterals: unit.sources.octalLiterals,
     until: readExpression(retry?.get("until"), { ...after, without: IMPURE }),
     attempts: typeof count === "bigint" ? Number(count) : 1,
     delayMs: readDuration(retry?.get("delay"), 0, findings) ?? DEFAULT_RETRY_DELAY_MS,

@@ -20,6 +20,7 @@ import {
   startOf,
   suggest,
 } from "../finding.ts";
+import { listOctalLiterals, type OctalLiteral } from "../modules/numeric_mode.ts";
 import { StaticFile } from "./static_files.ts";
 
 /** File contents by normalized path. An error marks a file that exists but cannot be read. */
@@ -30,6 +31,8 @@ const TEMPLATE_ROOT = ["vars", "self", "role", "essence", "input"];
 /** A set of source files, each of which is parsed at most once. */
 export class Sources {
   readonly findings = new Findings();
+  /** Those of the documents that were read so far. */
+  readonly octalLiterals: OctalLiteral[] = [];
   readonly #folders = new Map<string, Set<string>>();
   readonly #documents = new Map<string, Node | undefined>();
   readonly #templates = new Map<string, Template | undefined>();
@@ -81,6 +84,7 @@ export class Sources {
         file,
         this.findings.attempt(() => {
           const node = parseDocument(file, this.#text(file));
+          for (const each of node ? listOctalLiterals(node) : []) this.octalLiterals.push(each);
           if (node !== undefined || !needsContent) return node;
           throw sourceError(
             startOf(file),

@@ -10,6 +10,7 @@ import type { Read } from "../expression/parse.ts";
 import type { SourcePosition } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import type { ModuleState } from "../modules/module_state.ts";
+import type { OctalLiteral } from "../modules/numeric_mode.ts";
 import type { CopiedSource } from "./copied_files.ts";
 import type { Registers } from "./registers.ts";
 import type { Sources } from "./sources.ts";
@@ -35,6 +36,8 @@ export interface ModuleAction {
   readonly failsOnExitCode: boolean;
   /** Whether the manifest makes `allow_remove` of `core.pkg.absent` false by default. */
   readonly protectsDependents: boolean;
+  /** Those of all sources, from any of which a mode can come. */
+  readonly octalLiterals: readonly OctalLiteral[];
   readonly until: Expression | undefined;
   readonly attempts: number;
   readonly delayMs: number;
