@@ -9,6 +9,7 @@
 
 import { createHash } from "node:crypto";
 import { isMap, type Value } from "../../../lib/lang/template/values.ts";
+import type { Secrets } from "../secrets.ts";
 import { showValue } from "../value.ts";
 
 /** The hash of all fields, then those of the fields that set it apart, separated by spaces. */
@@ -45,9 +46,11 @@ export function identify(
 }
 
 /** A field that all values share, such as a release, does not say what a task acts on. */
-export function identifyValues(values: readonly Value[]): Identity[] {
+export function identifyValues(values: readonly Value[], secrets: Secrets): Identity[] {
+  // A short secret can be guessed from its hash, and `maskValue` leaves the keys of maps as they are.
+  const show = (field: Value) => secrets.mask(showValue(secrets.maskValue(field)));
   return identify(
-    values.map((value) => (isMap(value) ? Object.entries(value) : [value]).map(showValue)),
+    values.map((value) => (isMap(value) ? Object.entries(value) : [value]).map(show)),
     (count) => count < values.length || !isMap(values[0] ?? null),
   );
 }

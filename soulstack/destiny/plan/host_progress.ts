@@ -273,6 +273,14 @@ export class HostProgress {
     );
   }
 
+  /** Returns the task or block whose triggers an earlier run has met. */
+  #findEntered(job: Job): Entry | undefined {
+    const due = this.#context.journal.listDue(job.entry, this.sid).filter((e) => e.isInherited);
+    // The entry of a triggered task knows its unfinished items, and that of `serial` does not.
+    const isOnlySerial = due.every(({ tracked }) => tracked.kind === "serial");
+    return (isOnlySerial ? due : this.#listInherited(job)).at(-1)?.tracked.entry;
+  }
+
   /** Returns the block that an earlier run has begun, if it still needs this `always` task. */
   #findBegunBlock(entry: Entry): Entry | undefined {
     return this.#listInherited({ entry }).findLast(({ tracked }) => tracked.kind === "always")
@@ -330,7 +338,7 @@ export class HostProgress {
       job.isExcluded = true;
       return SKIPPED;
     }
-    const entered = this.#listInherited(job).at(-1)?.tracked.entry;
+    const entered = this.#findEntered(job);
     const gate = checkRequisites(view, entry, sid, this.#out, entered);
     if (gate === LATER) return LATER;
     if (gate === SKIPPED) return SKIPPED;

@@ -96,6 +96,10 @@ export class Journal {
       .filter(({ isInherited }) => isInherited);
   }
 
+  isOpen(work: OpenWork): boolean {
+    return work.isActive && work.leaves.values().some((leaf) => this.#isDue(work, leaf));
+  }
+
   /** Returns the open work that needs a task on a host, the outermost first. */
   listDue(leaf: Entry, sid: string): OpenWork[] {
     return this.#workWith(leaf, sid).filter((work) => this.#isDue(work, leaf));
@@ -197,9 +201,7 @@ export class Journal {
   }
 
   #entriesOf(owner: string): JournalEntry[] {
-    const open = [...this.#work.get(owner)?.values() ?? []].filter((work) =>
-      work.isActive && work.leaves.values().some((leaf) => this.#isDue(work, leaf))
-    );
+    const open = [...this.#work.get(owner)?.values() ?? []].filter((work) => this.isOpen(work));
     return [
       ...this.unmatched.get(owner) ?? [],
       ...open.map((work) => ({

@@ -17,13 +17,32 @@ const ADVICE =
   "repeat that run on these hosts, with the input and tags that select this work, or do the work manually and add --close-entries ID";
 const MAX_FINDINGS = 20;
 
-export function findingsAbout(entries: OpenEntries, { what }: Plan, start: string): Finding[] {
+export function findingsAbout(
+  entries: OpenEntries,
+  { what }: Plan,
+  start: string,
+  advice = ADVICE,
+): Finding[] {
   return describeEntries(entries).slice(0, MAX_FINDINGS).map((line) => ({
     ...placeOfUnit(what),
     severity: "error",
     code: "journal_open",
-    message: `${start} the journal has the open ${line}: ${ADVICE}`,
+    message: `${start} the journal has the open ${line}: ${advice}`,
   }));
+}
+
+/** Explains why a run has stopped before a `serial` block. */
+export function findingsAboutUnrepaired(
+  entries: OpenEntries,
+  plan: Plan,
+  sids: readonly string[],
+): Finding[] {
+  return findingsAbout(
+    new Map(sids.map((sid) => [sid, entries.get(sid) ?? []])),
+    plan,
+    "No other host was taken out of service, because",
+    "first repeat the run with --limit and these hosts, or do the work manually and add --close-entries ID",
+  );
 }
 
 /**

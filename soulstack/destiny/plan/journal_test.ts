@@ -188,6 +188,63 @@ Deno.test("a rolling update stops if its conditions skip the broken host", () =>
   deepStrictEqual([ran, kind], ["a:conf b:conf c:conf", "lock"]);
 });
 
+Deno.test("a healthy host stays in service if the repair cannot go ahead of an earlier block", () => {
+  const files = scenario([
+    CONF,
+    noop("db", "serial: 1, onchanges: [c]"),
+    noop("migrate", "run_once: true, register: m"),
+    noop("web", "serial: 1, require: [m]"),
+  ]);
+  const { journal } = runWith(files, ALL, "b:web", { hosts: THREE });
+  for (const batches of [undefined, { size: 1, maxFailures: 0 }]) {
+    const options = { hosts: THREE, batches, journal };
+    strictEqual(runWith(files, NONE, "", options).kind, "commit");
+    const held = runWith(files, ALL, "", options);
+    strictEqual(held.ran.match(/[ac]:(db|web)/), null);
+    match(JSON.stringify(held.end), /on b: first repeat the run with --limit/);
+    const alone = runWith(files, NONE, "", {
+      ...options,
+      journal: held.journal,
+      omitted: ["a", "c"],
+    });
+    match(alone.ran, /b:web/);
+    const rest = runWith(files, NONE, "", { ...options, journal: alone.journal });
+    match(`${rest.ran} ${rest.kind}`, /a:db.* commit/);
+  }
+});
+
+Deno.test("a host inside a serial task completes it without a new trigger", () => {
+  const { journal } = runWith(scenario([CONF, noop("roll", "serial: 1")]), ALL, "b:roll", {
+    hosts: THREE,
+  });
+  const files = scenario([CONF, noop("roll", "serial: 1, onchanges: [c]")]);
+  const { ran, kind } = runWith(files, NONE, "", { hosts: THREE, journal });
+  deepStrictEqual([ran, kind], ["a:conf b:conf c:conf b:roll", "commit"]);
+});
+
+Deno.test("the journal is the same for any value of a secret", () => {
+  const loop = (item: string, keys = "") =>
+    noop("restart", `onchanges: [c], loop: {items: ["\${ ${item} }", other]}, ${keys}`);
+  for (
+    const task of [
+      loop("input.pin"),
+      loop("{'pins': {input.pin: 1}}"),
+      loop("{'name': 'ann', 'pin': input.plain}", "no_log: true"),
+      "{apply: {destiny: part, input: {pin: '${ input.plain }'}}}",
+    ]
+  ) {
+    const pin = "pin: {type: string, secret: true}";
+    const files = {
+      ...scenario([CONF, task], `input: {${pin}, plain: {type: string}}`),
+      ...part([CONF, noop("restart", "onchanges: [c]")], `input: {${pin}}`),
+    };
+    const [first, second] = [{ pin: "123", plain: "456" }, { pin: "321", plain: "654" }]
+      .map((input) => runWith(files, ALL, "a:restart", { input }).journal);
+    strictEqual(first?.size, 1);
+    deepStrictEqual(first, second, task);
+  }
+});
+
 Deno.test("a loop item is found by its value", () => {
   const loopOf = (items: string) =>
     scenario([

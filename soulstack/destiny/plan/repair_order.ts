@@ -15,6 +15,8 @@ export interface RepairOrder {
   readonly broken: ReadonlySet<string>;
   /** The groups that these hosts complete before another host enters the first of them. */
   readonly groups: readonly Group[];
+  /** The tasks of the earlier `serial` blocks, each with the repairs that cannot go ahead of it. */
+  readonly lateRepairs: ReadonlyMap<Entry, readonly OpenWork[]>;
 }
 
 /** Whether a task acts for all hosts, so that it keeps its place when one host goes ahead. */
@@ -51,7 +53,14 @@ export function repairOrderOf(view: View, inherited: readonly OpenWork[]): Repai
     const leaves = groups.slice(index, end).flatMap(({ steps }) => steps.flat());
     return index === end - 1 || broken.values().every((sid) => isIndependent(view, leaves, sid));
   });
-  return { tiersOf, broken, groups: start < 0 ? [] : groups.slice(start, end) };
+  const lateRepairs = new Map(
+    groups.slice(0, Math.max(start, 0)).flatMap(({ pacer }) => {
+      if (pacer === undefined) return [];
+      const late = serial.filter(({ owner }) => view.mayBeFor(pacer, owner));
+      return pacer.leaves.map((leaf) => [leaf, late] as const);
+    }),
+  );
+  return { tiersOf, broken, lateRepairs, groups: start < 0 ? [] : groups.slice(start, end) };
 }
 
 /**

@@ -21,7 +21,7 @@ import {
   type SourcePosition,
 } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
-import { batchesOf } from "./batches.ts";
+import { type Batch, batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
 import {
   HostProgress,
@@ -32,13 +32,19 @@ import {
 } from "./host_progress.ts";
 import { Journal } from "./journal.ts";
 import type { OpenEntries } from "./journal_entry.ts";
-import { type EntryNote, findingsAbout, listRefusals, notesAbout } from "./journal_report.ts";
+import {
+  type EntryNote,
+  findingsAbout,
+  findingsAboutUnrepaired,
+  listRefusals,
+  notesAbout,
+} from "./journal_report.ts";
 import { mayChangeHosts, runsOnce } from "./outline.ts";
 import { acceptInput, makePlan, membersOf, placeOfUnit, type Plan, type RunSpec } from "./plan.ts";
 import { finalState, preflight } from "./preflight.ts";
-import { listEarlyCleanups, repairOrderOf } from "./repair_order.ts";
+import { listEarlyCleanups, type RepairOrder, repairOrderOf } from "./repair_order.ts";
 import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
-import { selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
+import { listUnrepaired, selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
 import { View } from "./view.ts";
 
 /** The next action that the caller must take for a run. */
@@ -92,6 +98,8 @@ export class Run {
   readonly #failed = new Set<string>();
   /** Whether more hosts have failed than a run in batches allows. */
   #isGivenUp = false;
+  /** The broken hosts because of which the run has stopped before a `serial` block. */
+  #unrepaired: readonly string[] = [];
   /** The member list that a task reloaded. It takes effect at the next step. */
   #newHosts: Value | undefined;
 
@@ -130,7 +138,8 @@ export class Run {
       const [entries, sids] = this.#steps.next().value ?? [];
       if (entries === undefined || sids === undefined) return this.#end();
       this.#ready = sids.map((sid) => this.#lanes.get(sid) ?? this.#openLane(sid)).reverse();
-      const stopsAll = this.#isGivenUp || this.#context.journal.isStalled && !this.plan.isDry ||
+      const isStalled = this.#context.journal.isStalled || this.#unrepaired.length > 0;
+      const stopsAll = this.#isGivenUp || isStalled && !this.plan.isDry ||
         (this.#order.areHostsApart ? this.#failed.has(KEEPER) : this.#failed.size > 0);
       for (const lane of this.#ready) lane.begin(entries, stopsAll || this.#failed.has(lane.sid));
     }
@@ -234,12 +243,22 @@ export class Run {
   *#walkBatches(): Generator<Step, undefined> {
     const { batches } = this.#order;
     const repair = repairOrderOf(this.#view, this.#context.journal.listInherited());
-    if (batches === undefined) yield* stepsOf(this.#view, repair);
+    if (batches === undefined) yield* this.#walkBatch(repair);
     for (const batch of batches ? batchesOf(this.plan, batches.size, repair) : []) {
       this.#isGivenUp ||= this.#failed.size > (batches?.maxFailures ?? 0);
       // A host that has waited for this batch may still have `always` tasks.
       const left = [...batch].filter(([sid]) => !this.#isGivenUp || this.#lanes.has(sid));
-      if (left.length > 0) yield* stepsOf(this.#view, repair, new Map(left));
+      if (left.length > 0) yield* this.#walkBatch(repair, new Map(left));
+    }
+  }
+
+  *#walkBatch(repair: RepairOrder, batch?: Batch): Generator<Step, undefined> {
+    const { view, journal } = this.#context;
+    for (const step of stepsOf(view, repair, batch)) {
+      if (this.#unrepaired.length === 0 && !this.plan.isDry) {
+        this.#unrepaired = listUnrepaired(view, journal, repair, step);
+      }
+      yield step;
     }
   }
 
@@ -267,11 +286,12 @@ export class Run {
       return { kind: "lock", faults: this.#refusals, journal: "refused" };
     }
     if (this.#failed.size > 0) return { kind: "lock", faults: [] };
-    const faults = findingsAbout(
-      this.#context.journal.list(),
-      this.plan,
-      "The run is incomplete, because",
-    );
+    const open = this.#context.journal.list();
+    if (this.#unrepaired.length > 0) {
+      const faults = findingsAboutUnrepaired(open, this.plan, this.#unrepaired);
+      return { kind: "lock", faults, journal: "open" };
+    }
+    const faults = findingsAbout(open, this.plan, "The run is incomplete, because");
     if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
       return { kind: "commit", state: finalState(this.#view) };

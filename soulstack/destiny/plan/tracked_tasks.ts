@@ -70,6 +70,11 @@ function trackedTasksOf(entry: Entry): TrackedTask[] {
   return tracked;
 }
 
+/** Whether a run of these tasks can open a journal entry. */
+export function hasTrackedTasks(leaves: readonly Entry[]): boolean {
+  return leaves.flatMap(chainOf).some((entry) => trackedTasksOf(entry).length > 0);
+}
+
 function applicationOf(entry: Entry | undefined): Entry | undefined {
   return chainOf(entry).find(({ task }) => task.action.kind === "apply");
 }
@@ -231,9 +236,8 @@ export class TrackedTasks {
     );
     return new Map([...Map.groupBy(applications, destinyOf).values()].flatMap((siblings) => {
       const identities = identifyValues(
-        siblings.map((each) =>
-          plan.secrets.maskValue({ ...view.knownInputOf(each, sid), "": each.task.name })
-        ),
+        siblings.map((each) => ({ ...view.knownInputOf(each, sid), "": each.task.name })),
+        plan.secrets,
       );
       return siblings.map((each, index) => [each, identities[index]] as const);
     }));

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isList, type ValueMap } from "../../../lib/lang/template/values.ts";
+import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderCells, renderItems } from "../expression/cell.ts";
 import { evaluateCondition, type Expression } from "../expression/expression.ts";
 import type { Read } from "../expression/parse.ts";
@@ -46,9 +46,17 @@ function dependsOnResults({ task: { when, where, on } }: Entry): boolean {
     );
 }
 
-function identitiesOf(items: ReturnType<typeof renderItems>, { secrets }: Scope): Identity[] {
+/** An item of a task with `no_log` may hold undeclared secrets, so only its name identifies it. */
+function identitiesOf(
+  { task: { action } }: Entry,
+  items: ReturnType<typeof renderItems>,
+  { secrets }: Scope,
+): Identity[] {
+  const isUnlogged = action.kind === "module" && action.isUnlogged;
+  const publicPartOf = (item: Value) => isUnlogged ? fieldOf(item, "name") ?? null : item;
   return identifyValues(
-    items.map(([key, item]) => secrets.maskValue(typeof key === "string" ? key : item)),
+    items.map(([key, item]) => typeof key === "string" ? key : publicPartOf(item)),
+    secrets,
   );
 }
 
@@ -89,7 +97,7 @@ export class View {
   /** Identifies all items of a loop, whatever its conditions. */
   identifyItems(entry: Entry, sid: string): Identity[] {
     const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
-    return loop ? identitiesOf(renderItems(loop.items, overHosts(scope)), scope) : [];
+    return loop ? identitiesOf(entry, renderItems(loop.items, overHosts(scope)), scope) : [];
   }
 
   /** Whether `run_once` has chosen another host for a task. */
@@ -177,7 +185,7 @@ export class View {
     }
     let identities: Identity[] | undefined;
     return items.map(([index, item], position) => ({
-      item: () => (identities ??= identitiesOf(items, scope))[position] as Identity,
+      item: () => (identities ??= identitiesOf(entry, items, scope))[position] as Identity,
       label: String(index),
       scope: this.#scopeOf(entry, sid, {
         [loop.as]: item,
