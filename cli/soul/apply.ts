@@ -19,6 +19,7 @@ import { batchesOf } from "./host_options.ts";
 import { HostRecords, privateFolderOf } from "./host_records.ts";
 import { readSecrets } from "./input_values.ts";
 import { type JournalFile, openJournal } from "./journal_file.ts";
+import { originOf } from "./journal_origin.ts";
 import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_order.ts";
 import { Progress } from "./progress.ts";
 import { type Connected, connectHosts } from "./remote_hosts.ts";
@@ -66,10 +67,11 @@ export async function apply(
     signal = watchInterrupts();
     const { what } = order;
     hosts = local && describeLocal(await local, options);
+    const machines = hosts?.members.map(({ sid }) => ({ name: sid })) ?? targets;
     const { file, entries } = await openJournal({
       ...{ what, isDry, signal, cleanup, stateFile: options.state },
       privateFolder: privateFolderOf(what),
-      sids: hosts ? [...hosts.agents.keys()] : targets.map(({ name }) => name),
+      origin: originOf(machines, options.inventory),
       note: (message) => progress.note(message),
     });
     journal = file;

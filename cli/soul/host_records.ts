@@ -21,6 +21,12 @@ export function fileNameOf(sid: string): string {
   return sid.replace(/[^\w.-]/g, "_").slice(0, 100);
 }
 
+/** The local host has no address. */
+export function hashAddress(sid: string, address: string | undefined): string {
+  const text = address === undefined ? sid : `${sid} ${address}`;
+  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+}
+
 export class HostRecords {
   readonly #folder: string | undefined;
   readonly #addresses: ReadonlyMap<string, string>;
@@ -33,7 +39,7 @@ export class HostRecords {
     stateFile: string | undefined,
   ) {
     this.#folder = stateFile === undefined ? privateFolderOf(what) : `${stateFile}.hosts`;
-    this.#addresses = new Map(targets.map(({ name, address }) => [name, `${name} ${address}`]));
+    this.#addresses = new Map(targets.map(({ name, address }) => [name, address]));
   }
 
   readFacts(sid: string): JsonObject {
@@ -58,8 +64,8 @@ export class HostRecords {
   /** Two inventories may use one name for different machines. */
   #pathOf(sid: string): string {
     if (!this.#folder) throw new Deno.errors.NotFound("HOME is not set");
-    const hash = createHash("sha256").update(this.#addresses.get(sid) ?? sid).digest("hex");
-    return join(this.#folder, `${fileNameOf(sid)}.${hash.slice(0, 12)}.facts.json`);
+    const hash = hashAddress(sid, this.#addresses.get(sid));
+    return join(this.#folder, `${fileNameOf(sid)}.${hash}.facts.json`);
   }
 
   #warn(error: unknown): void {

@@ -14,7 +14,6 @@ import {
   describeEntries,
   type JournalEntry,
   type OpenEntries,
-  WHOLE_RUN,
 } from "../../soulstack/destiny/plan/journal_entry.ts";
 import type { RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
@@ -23,11 +22,13 @@ import {
   byHost,
   checkEntries,
   listNames,
+  type Origin,
   readEntries,
   readPendingFiles,
   type StoredEntry,
   toStored,
 } from "./journal_format.ts";
+import { splitByOrigin, withOrigin } from "./journal_origin.ts";
 import { openStateJournal } from "./state_file.ts";
 
 const NAME = "journal.json";
@@ -37,7 +38,7 @@ export interface JournalOptions extends Pick<RunSpec, "what" | "isDry"> {
   /** The caller holds its lock. */
   readonly stateFile: string | undefined;
   readonly privateFolder: string | undefined;
-  readonly sids: readonly string[];
+  readonly origin: Origin;
   readonly signal: AbortSignal;
   readonly note: (message: string) => void;
   /** Releases the lock of the private folder. */
@@ -122,50 +123,83 @@ async function lockFolder(
   return true;
 }
 
-/** Adds the pending tasks of 0.4.0 to a journal. The first write moves them there. */
+/** The content of a journal file, and the function that replaces it. */
+interface Storage {
+  readonly stored: readonly StoredEntry[];
+  readonly write: (entries: StoredEntry[]) => void;
+}
+
+/** Adds the pending tasks of 0.4.0 in a folder to a journal. The first write moves them there. */
 function withPendingFiles(
-  path: string,
-  pending: Map<string, StoredEntry[]>,
-  stored: readonly StoredEntry[],
-  write: (entries: StoredEntry[]) => void,
-): JournalFile {
-  return new JournalFile(path, [...stored, ...[...pending.values()].flat()], (entries) => {
-    write(entries);
-    for (const file of pending.keys()) rmSync(file, { force: true });
-    pending.clear();
-  });
+  folder: string,
+  { addresses }: Origin,
+  { stored, write }: Storage,
+): Storage {
+  const pending = readPendingFiles(folder, [KEEPER, ...Object.keys(addresses)]);
+  return {
+    stored: [...stored, ...[...pending.values()].flat()],
+    write(entries) {
+      write(entries);
+      for (const file of pending.keys()) rmSync(file, { force: true });
+      pending.clear();
+    },
+  };
 }
 
-function readPrivate(folder: string, owners: readonly string[], isWritable: boolean): JournalFile {
+/** A private folder serves runs on any machines. The entries of the `others` stay as they are. */
+function readPrivate(
+  folder: string,
+  origin: Origin,
+  isWritable: boolean,
+): { file: JournalFile; others: StoredEntry[] } {
   const path = join(folder, NAME);
-  const stored = listNames(folder).includes(NAME) ? readEntries(path) : [];
-  const file = withPendingFiles(path, readPendingFiles(folder, owners), stored, (entries) => {
-    if (entries.length === 0) rmSync(path, { force: true });
-    else replacePrivateFile(path, `${JSON.stringify(entries, undefined, 2)}\n`);
+  const { stored, write } = withPendingFiles(folder, origin, {
+    stored: listNames(folder).includes(NAME) ? readEntries(path) : [],
+    write(entries) {
+      if (entries.length === 0) rmSync(path, { force: true });
+      else replacePrivateFile(path, `${JSON.stringify(entries, undefined, 2)}\n`);
+    },
   });
-  return isWritable ? file : new JournalFile("", toStored(file.entries), () => {});
+  const { own, others } = splitByOrigin(stored, origin);
+  const file = new JournalFile(isWritable ? path : "", own, (entries) => {
+    if (isWritable) write([...others, ...entries.map((each) => withOrigin(each, origin))]);
+  });
+  return { file, others };
 }
 
-/**
- * Locks and reads the journal of a run, and returns it with the entries that concern the run. A
- * private folder serves runs on any hosts, so only its entries for the given hosts do.
- */
+function describeOthers(folder: string, others: readonly StoredEntry[]): string[] {
+  return [...Map.groupBy(others, ({ origin }) => origin?.inventory)].flatMap(([inventory, own]) => [
+    `The journal in "${folder}" has open work for ${
+      inventory ? `other hosts, from "${inventory}"` : "hosts at other addresses"
+    }, which this run leaves open:`,
+    ...describeEntries(byHost(own)).map((line) => `  ${line}`),
+  ]);
+}
+
+/** Locks and reads the journal of a run, and returns it with its entries at the start. */
 export async function openJournal(
   options: JournalOptions,
 ): Promise<{ file: JournalFile; entries: OpenEntries }> {
-  const { what, isDry, stateFile, privateFolder: folder = "", sids } = options;
-  const owners = [KEEPER, WHOLE_RUN, ...sids];
-  const select = ({ entries }: JournalFile): OpenEntries =>
-    new Map(owners.filter((sid) => entries.has(sid)).map((sid) => [sid, entries.get(sid) ?? []]));
-  const writes = !isDry && (!stateFile || select(readPrivate(folder, owners, false)).size > 0);
-  const own = readPrivate(folder, owners, writes && await lockFolder(folder, options));
-  if (stateFile === undefined || !("service" in what)) return { file: own, entries: select(own) };
+  const { what, isDry, stateFile, privateFolder: folder = "", origin, note } = options;
+  const writes = !isDry && (!stateFile || readPrivate(folder, origin, false).file.entries.size > 0);
+  const { file: own, others } = readPrivate(
+    folder,
+    origin,
+    writes && await lockFolder(folder, options),
+  );
+  for (const line of describeOthers(folder, others)) note(line);
+  if (stateFile === undefined || !("service" in what)) {
+    return { file: own, entries: new Map(own.entries) };
+  }
 
-  const { journal, write } = openStateJournal(stateFile, what);
-  const pending = readPendingFiles(`${stateFile}.hosts`, owners);
-  const file = withPendingFiles(stateFile, pending, checkEntries(stateFile, journal), write);
+  const state = openStateJournal(stateFile, what);
+  const { stored, write } = withPendingFiles(`${stateFile}.hosts`, origin, {
+    stored: checkEntries(stateFile, state.journal),
+    write: state.write,
+  });
+  const file = new JournalFile(stateFile, stored, write);
   // The work that runs without a state file have left moves into it.
-  for (const [sid, entries] of select(own)) {
+  for (const [sid, entries] of own.entries) {
     file.update(new Map([[sid, [...file.entries.get(sid) ?? [], ...entries]]]));
     own.update(new Map([[sid, []]]));
   }

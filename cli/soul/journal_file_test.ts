@@ -3,17 +3,24 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { orderOf, scenario } from "../../soulstack/destiny/testing.ts";
-import { openFolder } from "../../soulstack/soul/testing.ts";
 import { type JournalOptions, openJournal } from "./journal_file.ts";
+import { originOf } from "./journal_origin.ts";
 import { findState } from "./state_file.ts";
 
+const { openFolder } = await import("../../soulstack/soul/testing.ts");
 const { what } = orderOf(scenario([]));
 const ENTRY = { scenario: "go", within: "", name: "restart", onchanges: "c" };
 const OPEN = new Map([["a", [ENTRY]]]);
 
 async function open(privateFolder: string, options: Partial<JournalOptions> = {}) {
   const [cleanup, { signal }] = [new AsyncDisposableStack(), new AbortController()];
-  const usual = { what, isDry: false, stateFile: undefined, sids: ["a"], note() {} };
+  const usual = {
+    what,
+    isDry: false,
+    stateFile: undefined,
+    origin: originOf([{ name: "a" }]),
+    note() {},
+  };
   const journal = await openJournal({ ...usual, privateFolder, cleanup, signal, ...options });
   return { ...journal, [Symbol.asyncDispose]: () => cleanup.disposeAsync() };
 }
@@ -58,4 +65,31 @@ Deno.test("a journal of many hosts leaves the state as it is, and a damaged one 
   assert.deepEqual(findState(stateFile, what.service, false)?.state, { v: 1n });
   Deno.writeTextFileSync(stateFile, JSON.stringify({ ...stored, journal: [{ name: 1 }] }));
   await assert.rejects(open(home, { stateFile }), /Cannot read the journal in/);
+});
+
+Deno.test("an entry follows its inventory or its address, and not the name alone", async () => {
+  using folder = openFolder();
+  const openAt = (inventory: string, address: string, route = "") => {
+    Deno.writeTextFileSync(folder.at(inventory), "");
+    const hosts = [{ name: "a", address, route }, { name: "shared" }];
+    return open(folder.at("home"), { origin: originOf(hosts, [folder.at(inventory)]) });
+  };
+  const work = new Map([...OPEN, ["(run_once)", [ENTRY]]]);
+  {
+    await using production = await openAt("production", "one");
+    production.file.update(work);
+    production.file.flush();
+  }
+  for (const [address, route] of [["two", ""], ["one", "-J gate"]] as const) {
+    await using staging = await openAt("staging", address, route);
+    assert.equal(staging.entries.size, 0);
+    for (const entries of [[ENTRY], []]) {
+      staging.file.update(new Map([["a", entries]]));
+      staging.file.flush();
+    }
+  }
+  for (const [inventory, address] of [["production", "new"], ["moved", "one"]] as const) {
+    await using again = await openAt(inventory, address);
+    assert.deepEqual(again.entries, work);
+  }
 });

@@ -5,10 +5,22 @@
 import { join } from "node:path";
 import { formatError } from "../../lib/base/errors.ts";
 import type { JournalEntry, OpenEntries } from "../../soulstack/destiny/plan/journal_entry.ts";
+import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import { usageError } from "../usage.ts";
 import { fileNameOf } from "./host_records.ts";
 
-export type StoredEntry = JournalEntry & { readonly hosts: readonly string[] };
+/** The machines of a run, or of an entry in a private journal. */
+export interface Origin {
+  /** The paths of the inventories, or an empty string. */
+  readonly inventory: string;
+  /** The hashes of each host's address and route. */
+  readonly addresses: Readonly<Record<string, string>>;
+}
+
+export type StoredEntry = JournalEntry & {
+  readonly hosts: readonly string[];
+  readonly origin?: Origin;
+};
 
 function areTexts(list: unknown): boolean {
   return Array.isArray(list) && list.every((each) => typeof each === "string");
@@ -18,6 +30,7 @@ function isEntry(entry: StoredEntry | null): boolean {
   if (entry === null) return false;
   const { kind = "onchanges", task = "", input = "", items = [], changed = [] } = entry;
   return ["onchanges", "always", "serial"].includes(kind) &&
+    (entry.origin === undefined || entry.origin?.addresses instanceof Object) &&
     [entry.hosts, items, entry.targets ?? [], [
       entry.scenario,
       entry.within,
@@ -68,15 +81,18 @@ export function readPendingFiles(
   const byName = new Map(sids.map((sid) => [fileNameOf(sid), sid]));
   return new Map(
     listNames(folder).flatMap((file) => {
-      const [path, name] = [join(folder, file), /^(.+)\.\w{12}\.pending\.json$/.exec(file)?.[1]];
-      return name ? [[path, readEntries(path, [byName.get(name) ?? name])] as const] : [];
+      const [, name, hash] = /^(.+)\.(\w{12})\.pending\.json$/.exec(file) ?? [];
+      if (!name || !hash) return [];
+      const [path, sid] = [join(folder, file), byName.get(name) ?? name];
+      const origin = { inventory: "", addresses: sid === KEEPER ? {} : { [sid]: hash } };
+      return [[path, readEntries(path, [sid]).map((each) => ({ ...each, origin }))] as const];
     }),
   );
 }
 
 export function byHost(stored: readonly StoredEntry[]): Map<string, readonly JournalEntry[]> {
   const entries = new Map<string, JournalEntry[]>();
-  for (const { hosts, ...entry } of stored) {
+  for (const { hosts, origin: _origin, ...entry } of stored) {
     for (const sid of hosts) entries.set(sid, [...entries.get(sid) ?? [], entry]);
   }
   return entries;

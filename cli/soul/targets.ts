@@ -29,6 +29,8 @@ export interface Target {
   readonly traits: ValueMap;
   /** Tells the machine apart from one with the same name in another inventory. */
   readonly address: string;
+  /** The SSH options by which two inventories can reach different machines at one address. */
+  readonly route: string;
   /** Absent for a host outside `--limit`, which is contacted only for a delegated task. */
   readonly settings: HostSettings | undefined;
   readonly readSettings: () => HostSettings;
@@ -114,6 +116,11 @@ export function readTargets(options: HostOptions): Target[] {
       address: ["host", "port"].map((key) =>
         each.vars[`ansible_${key}`] ?? each.vars[`ansible_ssh_${key}`]
       ).join(":"),
+      route: [
+        each.vars["ansible_ssh_common_args"],
+        each.vars["ansible_ssh_extra_args"],
+        ...inventory ? [options.jump, options.sshConfig] : [],
+      ].filter(Boolean).join(" "),
       readSettings: () => withDefaults(settingsOf(each, warn)),
       settings: limited.has(each) ? withDefaults(settingsOf(each, warn)) : undefined,
     }));

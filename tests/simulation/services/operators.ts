@@ -9,6 +9,7 @@
 
 import { join } from "node:path";
 import { openJournal } from "../../../cli/soul/journal_file.ts";
+import { originOf } from "../../../cli/soul/journal_origin.ts";
 import type { RunSpec } from "../../../soulstack/destiny/plan/plan.ts";
 import { type OnReport, Run } from "../../../soulstack/destiny/plan/run.ts";
 import type { Surroundings } from "./execution.ts";
@@ -41,7 +42,7 @@ export class Operators implements Disposable {
       cleanup,
       stateFile: this.#hasStateFile ? join(this.#folder, "state.json") : undefined,
       privateFolder: join(this.#folder, `operator-${this.#operator}`),
-      sids: spec.hosts.map(({ sid }) => sid),
+      origin: originOf(spec.hosts.map(({ sid }) => ({ name: sid }))),
       signal: new AbortController().signal,
       note() {},
     });
