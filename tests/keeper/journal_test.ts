@@ -15,7 +15,7 @@ function filesIn(cwd: string): Record<string, string> {
     backup: {
       tasks: [{
         block: [shell("touch paused; while test -e slow; do sleep 0.1; done")],
-        always: [shell("rm paused")],
+        always: [shell("rm -f paused")],
       }],
     },
   });
@@ -74,5 +74,45 @@ stackTest("an incarnation is not green while work is open", async (stack, t) => 
     assert.equal((await admin("incarnation.list", { drift_check: "clean" })).total, 0);
     await soulctl("incarnation check-drift app");
     assert.equal(await readStatus(), "ready clean 2");
+  });
+
+  await t.step("a push holds the journal of its destiny on its hosts", async () => {
+    const params = { cmd: "until test -e go; do sleep 0.1; done", cwd: folder };
+    await stack.commit("gate", {
+      "destiny.yml": "name: gate",
+      "tasks/main.yml": JSON.stringify([
+        { module: "core.cmd.shell", params, register: "gate" },
+        { module: "core.noop.run", params: {}, onchanges: ["gate"] },
+      ]),
+    }, "v1");
+    await soulctl(`settings set --default-destiny-source file://${folder}/git/{name}`);
+    const push = async (...inventory: string[]) =>
+      (await admin("push.apply", { destiny: "gate@v1", inventory })).apply_id;
+    const runs = [await push("a.test"), await push("b.test")];
+    await assert.rejects(push("b.test", "c.test"), /still applying .*gate.* to b.test/);
+    Deno.writeTextFileSync(`${folder}/go`, "");
+    for (const run of runs) await succeeds(stack, run);
+    await succeeds(stack, push("b.test"));
+  });
+
+  await t.step("an upgrade migrates the state only when no work is open", async () => {
+    await cancelBackup();
+    await stack.commit(name, { ...filesIn(folder), "README.md": "corrected" }, "fix");
+    await stack.commit(name, {
+      ...filesIn(folder),
+      ...serviceFiles({}, { state_schema_version: 2 }),
+      "migrations/001_to_002.yml": JSON.stringify({
+        from_version: 1,
+        to_version: 2,
+        transform: [{ set: { path: "state.release", value: 3 } }],
+      }),
+    }, "next");
+    const upgrade = (to_version: string) => admin("incarnation.upgrade", { name, to_version });
+    await assert.rejects(upgrade("next"), /journal has the open entry/);
+    await upgrade("fix");
+    assert.match(await readStatus(), /^drift \w+ 2$/);
+    await succeeds(stack, start("backup"));
+    await upgrade("next");
+    assert.match(await readStatus(), /^drift \w+ 3$/);
   });
 });

@@ -7,17 +7,31 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { newUlid } from "../../../lib/base/ulid.ts";
 import { Findings, formatFinding } from "../../destiny/finding.ts";
+import { describeEntries } from "../../destiny/plan/journal_entry.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { migrateState } from "../../destiny/state/migrate.ts";
-import { fromJson, mapOf } from "../../destiny/value.ts";
+import { fromJson, mapOf, toJson } from "../../destiny/value.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { commitState } from "../runs/ending.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
-import { FREE, getIncarnation, takeIncarnation } from "../store/incarnations.ts";
+import type { Queries } from "../store/database.ts";
+import { FREE, getIncarnation, type Incarnation, takeIncarnation } from "../store/incarnations.ts";
+import { entriesOf, readJournal } from "../store/journal.ts";
 import { jsonb } from "../store/records.ts";
+
+/** An upgrade that keeps the state needs no empty journal: it may bring the correction. */
+async function requireEmptyJournal(sql: Queries, { service, name }: Incarnation): Promise<void> {
+  const [open] = describeEntries(entriesOf(await readJournal(sql, service, name)));
+  if (open === undefined) return;
+  throw problem(
+    "conflict",
+    `Cannot migrate the state of "${name}", because the journal has the open ${open}: first repeat that run, or run a scenario with --close-entries ID; if the branch has moved, upgrade to a commit before the migration for that`,
+  );
+}
 
 /** Returns the ID of the already finished run that records the upgrade. */
 export async function upgradeIncarnation(
@@ -75,6 +89,9 @@ export async function upgradeIncarnation(
         jsonb(sql, details)
       } where name = ${name}`;
     } else {
+      if (!isDeepStrictEqual(toJson(state), incarnation.state)) {
+        await requireEmptyJournal(sql, incarnation);
+      }
       await commitState(sql, seal, run, state, secrets);
       await sql`
         update incarnations set ref = ${ref}, state_schema_version = ${definition.stateVersion}

@@ -2,18 +2,21 @@
 
 /**
  * Starts a push: a run that applies one destiny (a reusable task list) to a list of hosts. A push
- * has no service instance, so it stores no state and takes no lock.
+ * has no service instance, so it stores no state.
  *
  * @module
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
+import { outlineOf } from "../../destiny/plan/outline.ts";
+import { hasTrackedTasks } from "../../destiny/plan/tracked_tasks.ts";
 import type { Fleet } from "../fleet.ts";
 import { chooseMembers } from "../hosts/members.ts";
 import { problem } from "../problem.ts";
 import { narrowRun } from "../runs/selection.ts";
 import { startRun } from "../runs/start.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
+import { lockPushJournal } from "../store/journal.ts";
 import type { Selection } from "../store/runs.ts";
 
 export interface Push extends Selection {
@@ -45,25 +48,30 @@ export async function pushDestiny(
     if (ssh_target && ssh_provider) ssh_target.ssh_provider = ssh_provider;
     if (ssh_target) fleet.ssh.getIdentity(ssh_target);
   }
-  const order = {
+  const order = await narrowRun(fleet, {
     pin: await fleet.catalogue.pinDestiny(name, ref),
     hosts,
     input: input as JsonObject,
     isDry: dry_run,
     closes: close_entries,
     nowMs: Date.now(),
-  };
+  }, selection);
+  const { tasks } = await fleet.catalogue.destiny(order.pin);
+  const usesJournal = !dry_run && hasTrackedTasks(outlineOf(tasks).leaves);
+  const sids = new Set(hosts.map(({ sid }) => sid)).difference(new Set(order.omitted));
   return await startRun(
     fleet,
     actor,
     "push",
-    await narrowRun(fleet, order, selection),
-    (sql, run) =>
-      writeAudit(sql, actor, "push.applied", {
+    order,
+    async (sql, run) => {
+      if (usesJournal) await lockPushJournal(sql, name, [...sids]);
+      await writeAudit(sql, actor, "push.applied", {
         destiny,
         dry_run,
         close_entries,
         inventory: hosts.map(({ sid }) => sid),
-      }, run),
+      }, run);
+    },
   );
 }

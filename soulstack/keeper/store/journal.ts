@@ -3,6 +3,7 @@
 /** Stores the journal of each incarnation and pushed destiny, in the table `pending_tasks`. @module */
 
 import type { JournalEntry, OpenEntries } from "../../destiny/plan/journal_entry.ts";
+import { problem } from "../problem.ts";
 import type { Queries } from "./database.ts";
 import { jsonb } from "./records.ts";
 
@@ -19,6 +20,28 @@ export async function readJournal(
     where service = ${service} and incarnation is not distinct from ${incarnation}
       and not exists (select from runs where apply_id = run and status = 'applying')
     order by run, sid`;
+}
+
+/** Reserves the journal of a destiny on some hosts, in the transaction that stores a push. */
+export async function lockPushJournal(
+  sql: Queries,
+  destiny: string,
+  sids: readonly string[],
+): Promise<void> {
+  await sql`select pg_advisory_xact_lock(hashtextextended(${`push ${destiny}`}, 0))`;
+  // A push also holds the entries of the hosts that its limit leaves out.
+  const [other] = await sql`
+    select run, sid from runs
+    join (select run, sid from run_hosts union all select run, sid from pending_tasks) as held
+      on run = apply_id
+    where runs.status = 'applying' and kind = 'push' and not is_dry and service = ${destiny}
+      and sid = any(${[...sids]})
+    limit 1`;
+  if (other === undefined) return;
+  throw problem(
+    "conflict",
+    `Push ${other.run} is still applying "${destiny}" to ${other.sid}: repeat this push when it has ended`,
+  );
 }
 
 export function entriesOf(rows: readonly JournalRow[]): OpenEntries {
