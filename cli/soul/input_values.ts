@@ -10,12 +10,9 @@
 import { formatError } from "../../lib/base/errors.ts";
 import { isMap, type Value, type ValueMap } from "../../lib/lang/template/values.ts";
 import { type Node, parseDocument } from "../../soulstack/destiny/document/node.ts";
+import { listOctalLiterals } from "../../soulstack/destiny/document/octal_literals.ts";
 import { sourceError } from "../../soulstack/destiny/finding.ts";
-import {
-  describeNumericMode,
-  listOctalLiterals,
-  MODE_KEY,
-} from "../../soulstack/destiny/modules/numeric_mode.ts";
+import { describeNumericMode, MODE_KEY } from "../../soulstack/destiny/modules/numeric_mode.ts";
 import { Secrets } from "../../soulstack/destiny/secrets.ts";
 import { mapOf } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";

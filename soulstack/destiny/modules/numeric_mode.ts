@@ -8,28 +8,8 @@
  * @module
  */
 
-import type { Node } from "../document/node.ts";
-
 /** The names of parameters and variables that hold a file mode. */
 export const MODE_KEY = /(?:^|_)(?:mode|umask)$/;
-
-/** An integer that is written as `0750`, which loses its zero, or as `0o750`. */
-export interface OctalLiteral {
-  readonly key: string;
-  readonly node: Node;
-  readonly losesZero: boolean;
-}
-
-export function listOctalLiterals(node: Node, key = ""): OctalLiteral[] {
-  if (typeof node.value === "bigint") {
-    const isOctal = node.value > 7 && /^0o?[0-7]{2,5}$/.test(node.written);
-    return isOctal ? [{ key, node, losesZero: !node.written.includes("o") }] : [];
-  }
-  return [
-    ...node.items.flatMap((item) => listOctalLiterals(item, key)),
-    ...node.entries.entries().flatMap(([name, each]) => listOctalLiterals(each, name)),
-  ];
-}
 
 /** Whether the owner can read, no class exceeds the one before it, and each writer can read. */
 function isUsual(mode: number): boolean {

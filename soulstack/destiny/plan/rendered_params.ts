@@ -9,18 +9,14 @@
 
 import { isList, isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
+import type { OctalLiteral } from "../document/octal_literals.ts";
 import { renderCells } from "../expression/cell.ts";
 import { EmptyValues } from "../expression/empty_values.ts";
 import { type Scope, valueIn } from "../expression/scope.ts";
 import type { Findings } from "../finding.ts";
 import { ANSIBLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
-import {
-  describeNumericMode,
-  mayBeOctalMode,
-  MODE_KEY,
-  type OctalLiteral,
-} from "../modules/numeric_mode.ts";
+import { describeNumericMode, mayBeOctalMode, MODE_KEY } from "../modules/numeric_mode.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fieldOf, textsOf } from "../value.ts";
 

@@ -20,7 +20,7 @@ import {
   startOf,
   suggest,
 } from "../finding.ts";
-import { listOctalLiterals, type OctalLiteral } from "../modules/numeric_mode.ts";
+import { listOctalLiterals, type OctalLiteral } from "../document/octal_literals.ts";
 import { StaticFile } from "./static_files.ts";
 
 /** File contents by normalized path. An error marks a file that exists but cannot be read. */

@@ -10,7 +10,7 @@ import type { Read } from "../expression/parse.ts";
 import type { SourcePosition } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import type { ModuleState } from "../modules/module_state.ts";
-import type { OctalLiteral } from "../modules/numeric_mode.ts";
+import type { OctalLiteral } from "../document/octal_literals.ts";
 import type { CopiedSource } from "./copied_files.ts";
 import type { Registers } from "./registers.ts";
 import type { Sources } from "./sources.ts";
