@@ -30,6 +30,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { type DepartureFacts, isHeld, planDepartures } from "./departures.ts";
 import { nodesOf, type SetMember } from "./members.ts";
@@ -181,6 +182,7 @@ function reasonOf(
   const [replacement] = replacementsOf(members);
   if (replacement === undefined) return shortage;
   const [step, blocker] = [replacementReason(replacement), lock ?? hold?.blocker ?? shortage];
+  if (replacement.old.isLocked) return { ...RolloutReason.MachineLocked(), message: step };
   return blocker === undefined
     ? OperationReason.MachineSetScaling(step)
     : withContext(step, blocker);

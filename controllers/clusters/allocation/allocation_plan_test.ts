@@ -211,3 +211,7 @@ Deno.test("planAllocation() polls only while a set has work, and sooner after a 
   deepStrictEqual(Object.keys(plan(1, "a") ?? {}), ["kind", "spec", "labels"]);
   ok(plan(NAMED, "a") === undefined, "a set without a class needs no allocation");
 });
+
+Deno.test("planAllocation() reports the replacement of a locked machine as blocked", () => {
+  strictEqual(plan(1, "a#,replace b,replaces=a")?.waiting?.code, "MachineLocked");
+});
