@@ -33,6 +33,7 @@ import { createChangeSetService } from "../../../server/changes/service.ts";
 import { writeAsClient } from "../../../server/changes/writer.ts";
 import { createRunner } from "../../../server/services/operations/run.ts";
 import { createOperationService } from "../../../server/services/operations/service.ts";
+import { type ConfigSources, createConfigs } from "../../../server/view/preview/configs.ts";
 import type { Network, Ports } from "./ports.ts";
 
 /** What clients can call. */
@@ -65,10 +66,12 @@ export function createApi({ world, signal }: Network, ports: Ports, mayFail: () 
   };
   const policy = createPolicy(base);
   const parts = { ...base, policy, book: new ChangeHistory(state, world.clock, 60_000) };
-  const changeSets = createChangeSets({ ...parts, patchText: ({ spec }) => spec.data });
+  const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
+  const changeSets = createChangeSets({ ...parts, ...sources });
   const run = createRunner({ ...parts, changeSets, preCheck: () => Promise.resolve([]) });
   const operations = createOperationService({
     ...parts,
+    configs: createConfigs(sources),
     proxy: { tell: unexpected },
     connections: { use: unexpected },
   });

@@ -210,8 +210,11 @@ export class Membership {
     const outcome = await this.#erase(
       [id],
       "removal",
-      ({ machines }) =>
-        machines.wipe({ machine: id, dataDisks: named.map((disk) => disks.pathOf(disk)) }),
+      async ({ machines }) => {
+        const request = { machine: id, dataDisks: named.map((disk) => disks.pathOf(disk)) };
+        const { fingerprint } = await machines.wipe({ ...request, dryRun: true });
+        await machines.wipe({ ...request, fingerprint });
+      },
     );
     if (outcome === "refused") ledger.disks.dataDisks.set(id, before);
     return outcome;
@@ -219,7 +222,7 @@ export class Membership {
 
   /** `machine replace`. */
   async replace(machine: Machine): Promise<Outcome> {
-    const { world, user } = this.#site;
+    const { world, user, client, ledger } = this.#site;
     const { id, isDead, isControlPlane } = machine;
     if (![true, false].some((set) => user.staying(set).includes(machine))) return "refused";
     if (user.holds.has("lock") || user.holds.has(machine)) return "refused";
@@ -228,11 +231,26 @@ export class Membership {
       `replace a${isDead ? " dead" : ""} ${isControlPlane ? "control plane" : "worker"}`,
       id,
     );
-    return await this.#erase(
+    const request = { machine: id, successor };
+    const plan = await client.read(({ machines }) =>
+      machines.replace({ ...request, dryRun: true })
+    );
+    if (plan === undefined) return "refused";
+    const { effects, fingerprint } = plan;
+    world.note(effects.join("; "));
+    const [, next = "", gigabytes] =
+      /installation of (\S+) overwrites \S+ \((\d+) GB/.exec(String(effects)) ?? [];
+    const disk = world.machines.find((each) => each.id === next)?.disks.all.find(({ size }) =>
+      Number(size) / 1e9 === Number(gigabytes)
+    );
+    if (disk !== undefined) ledger.disks.planned.set(next, disk.serial);
+    const outcome = await this.#erase(
       [id],
       "replacement",
-      ({ machines }) => machines.replace({ machine: id, successor }),
+      ({ machines }) => machines.replace({ ...request, fingerprint }),
     );
+    if (!world.state.peek(refOf(MachineSetNode, next))) ledger.disks.planned.delete(next);
+    return outcome;
   }
 
   /** `machine wipe --cancel` or `machine replace --cancel`, and the advice of its refusal. */
