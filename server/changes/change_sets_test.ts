@@ -1,23 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create } from "@bufbuild/protobuf";
-import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import { getAccount } from "../../access/accounts/users.ts";
-import type { AuditEvent } from "../../access/audit/event.ts";
-import { systemClock } from "../../lib/base/clock.ts";
-import { CodedError } from "../../lib/base/errors.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
-import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
-import { openState } from "../../lib/cosi/state/core.ts";
-import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
 import { poll } from "../../lib/cosi/testing_until.ts";
 import { draftOf, newMetadata, peekResource, putResource } from "../../lib/cosi/typed.ts";
-import { StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
-import type { ApplyChangesReply } from "../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
-import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
@@ -30,106 +20,10 @@ import { AUTOSCALER_PREFIX } from "../../resources/provider/autoscaling.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Code } from "../../lib/rpc/grpc/status.ts";
-import type { TalosApi } from "../../talos/api.ts";
-import { createAuthorizer } from "../api/authorizer.ts";
-import { createPolicy } from "../api/policy.ts";
-import { grant } from "../api/testing_auth_server.ts";
 import { CLUSTER, CONTROL_PLANE, CP_NODE, MACHINE, SET, WORKER } from "../api/testing_rules.ts";
-import { createDecompressor } from "../api/compression/dictionary.ts";
-import { ChangeHistory } from "./history/change_history.ts";
-import { withRecording } from "./history/recording.ts";
-import type { ConfigSources } from "../view/preview/configs.ts";
-import { type ApplyOptions, createChangeSets } from "./change_sets.ts";
-import { createChangePort } from "./port.ts";
 import { put, remove } from "./testing.ts";
-
-const VERSIONS = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
-const cluster = (id: string) => put(Cluster, id, { spec: VERSIONS });
-const set = (id: string, spec = {}) => put(MachineSet, id, { spec, labels: WORKER });
-const node = (id: string) =>
-  put(MachineSetNode, MACHINE, { spec: {}, labels: { ...WORKER, [SET]: id } });
-const patch = (id: string, data = "machine: {env: {A: b}}", labels = {}) =>
-  put(ConfigPatch, id, { spec: { data }, labels: { [CLUSTER]: "a", ...labels } });
-const FIRST = [cluster("a"), set("a-one"), node("a-one"), patch("p")];
-
-function outcomesOf({ plan }: ApplyChangesReply): string {
-  return plan?.resources.map(({ outcome }) => outcome).join() ?? "";
-}
-
-/** Change sets of the account "ci", which is an Operator of the cluster "a" unless it is an Admin. */
-async function start(role: "None" | "Admin" = "None") {
-  const commits: number[] = [];
-  const stored: string[] = [];
-  const disk = { freeCommits: Infinity };
-  const memory = openMemoryStore();
-  const state = await openState({
-    store: {
-      ...memory,
-      immediate: false,
-      commit({ changes }) {
-        if (disk.freeCommits-- <= 0) {
-          return Promise.reject(new CodedError("unavailable", "The store is gone"));
-        }
-        stored.push(...changes.map(({ ref }) => `${ref.type.split(".")[0]}/${ref.id}`));
-        return Promise.resolve(void commits.push(changes.length));
-      },
-    },
-  });
-  const spec = { version: "1.12.9", compatibleKubernetesVersions: ["1.34.1"] };
-  await putResource(state, OfferedTalosVersion, { id: spec.version, spec });
-  await enrol(state, "ci@example.org", role);
-  await grant(state, ["ci@example.org", "Operator", "a"]);
-  const authorizer = createAuthorizer(CATALOGUE, { mode: "accounts" });
-  await authorizer.run(state, AbortSignal.abort());
-  const events: AuditEvent[] = [];
-  authorizer.recordTo((event) => events.push(event));
-  const parts = { authorizer, state, types: CATALOGUE, decompressor: createDecompressor() };
-  const book = new ChangeHistory(state, systemClock, 60_000);
-  const recording = withRecording(createPolicy(parts), { ...parts, book });
-  const hooks: { beforeWrite?: (id: string) => Promise<unknown> | undefined } = {};
-  const policy: AccessPolicy = {
-    ...recording,
-    prepare: (_verb, { metadata }) => hooks.beforeWrite?.(metadata.id)?.then(() => {}),
-  };
-  const changeSets = createChangeSets({
-    ...parts,
-    policy,
-    clock: systemClock,
-    talos: {} as TalosApi,
-    installImages: {} as ConfigSources["installImages"],
-    patchText: ({ spec }) => spec.data,
-  });
-  const principal = authorizer.findPrincipal("ci@example.org");
-  ok(principal);
-  const caller = authorizer.callerFor(principal, "a test");
-  const { signal } = new AbortController();
-  return {
-    state,
-    events,
-    book,
-    commits,
-    stored,
-    disk,
-    hooks,
-    owners: (change: Change) => changeSets.owners([change], { caller, signal }).join(),
-    port: createChangePort(authorizer, changeSets),
-    actor: {
-      account: create(StoredAccountSchema, { name: principal.identity, userId: principal.userId }),
-      purpose: "a test",
-      signal,
-    },
-    plan: (changes: Change[]) => changeSets.plan(changes, { caller, signal }),
-    apply: (changes: Change[], options: ApplyOptions & { signal?: AbortSignal } = {}) =>
-      changeSets.apply(changes, { caller, signal: options.signal ?? signal }, options),
-    async setFinalizers(type: ResourceType, id: string, finalizers: string[]) {
-      const { metadata, protoSpec } = await state.get(refOf(type, id));
-      await state.update({ metadata: { ...metadata, finalizers }, protoSpec, yamlSpec: "" });
-    },
-    [Symbol.asyncDispose]: () => state.close(),
-  };
-}
+import { cluster, FIRST, node, outcomesOf, patch, set, start, VERSIONS } from "./testing_site.ts";
 
 Deno.test("a change set is audited and recorded, and repeating it writes nothing", async () => {
   await using site = await start();
