@@ -56,7 +56,7 @@ Deno.test("a user's annotation is accepted on exactly the resources that the ref
       .filter(({ type }) =>
         listIgnoredKeys({ type, labels: {}, annotations: { [key]: "" } }).length === 0
       )
-      .map(({ type }) => type.replace(/(?:(?<=ch)e)?s\..*/, ""));
+      .map(({ type }) => type.replace(/(?:(?<=ch|ss)e)?s\..*/, ""));
     const named = description.replace(/^On |:.*/gs, "").match(/[A-Z]\w+/g);
     deepStrictEqual(accepted.toSorted(), named?.toSorted(), `${key} in resources/ignored_keys.ts`);
   }
