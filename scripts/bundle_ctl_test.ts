@@ -29,7 +29,10 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
   await t.step("help and a cached token need no client", () => {
     const heavy =
       /^(?:lib\/(?:rpc|cosi)|proto|access|resources\/templates|talos)\/|^npm:(?!.*commander)/;
-    deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), []);
+    // The options of cluster settings need this small parser.
+    deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), [
+      "lib/cosi/state/label_selector.ts",
+    ]);
   });
 
   await t.step("listing needs no catalogue, templates or further packages", () => {

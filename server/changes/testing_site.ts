@@ -35,12 +35,23 @@ import { createChangePort } from "./port.ts";
 import { put } from "./testing.ts";
 
 export const VERSIONS = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
-export const cluster = (id: string) => put(Cluster, id, { spec: VERSIONS });
-export const set = (id: string, spec = {}) => put(MachineSet, id, { spec, labels: WORKER });
-export const node = (id: string) =>
-  put(MachineSetNode, MACHINE, { spec: {}, labels: { ...WORKER, [SET]: id } });
-export const patch = (id: string, data = "machine: {env: {A: b}}", labels = {}) =>
-  put(ConfigPatch, id, { spec: { data }, labels: { [CLUSTER]: "a", ...labels } });
+
+export function cluster(id: string): Change {
+  return put(Cluster, id, { spec: VERSIONS });
+}
+
+export function set(id: string, spec = {}): Change {
+  return put(MachineSet, id, { spec, labels: WORKER });
+}
+
+export function node(id: string): Change {
+  return put(MachineSetNode, MACHINE, { spec: {}, labels: { ...WORKER, [SET]: id } });
+}
+
+export function patch(id: string, data = "machine: {env: {A: b}}", labels = {}): Change {
+  return put(ConfigPatch, id, { spec: { data }, labels: { [CLUSTER]: "a", ...labels } });
+}
+
 export const FIRST = [cluster("a"), set("a-one"), node("a-one"), patch("p")];
 
 export function outcomesOf({ plan }: ApplyChangesReply): string {

@@ -15,14 +15,26 @@ Deno.test("only the known controllers read lists that are filtered or copied on 
       .filter((type) => ON_REQUEST.has(type) && type !== TalosSecurityState.type)
       .map((type) => `${name} ${type.split(".")[0]}`)
   );
-  deepStrictEqual(readers.sort(), [
-    "config.ClusterMachineConfigStatusController LinkStatuses",
-    "incident.ConfigRollbackController LinkStatuses",
-    "link.NodeTokenController LinkStatuses",
-    "machine.MachineStatusController AddressStatuses",
-    "machine.MachineStatusController LinkStatuses",
-    "machine.MachineStatusController RouteStatuses",
-    "risk.ClusterRiskStatusController LinkStatuses",
-    "verification.ConfigVerificationController LinkStatuses",
-  ]);
+  const ofInventory = [
+    "config.ClusterMachineConfigStatusController",
+    "config.MachineInstallationController",
+    "config.SchematicConfigurationController",
+    "machine.MachineStatusController",
+    "upgrade.MachineUpgradeController",
+    "upgrade.MaintenanceTaskController",
+  ].flatMap((name) => [`${name} BlockDevices`, `${name} DiscoveredVolumes`]);
+  deepStrictEqual(
+    readers.sort(),
+    [
+      ...ofInventory,
+      "config.ClusterMachineConfigStatusController LinkStatuses",
+      "incident.ConfigRollbackController LinkStatuses",
+      "link.NodeTokenController LinkStatuses",
+      "machine.MachineStatusController AddressStatuses",
+      "machine.MachineStatusController LinkStatuses",
+      "machine.MachineStatusController RouteStatuses",
+      "risk.ClusterRiskStatusController LinkStatuses",
+      "verification.ConfigVerificationController LinkStatuses",
+    ].sort(),
+  );
 });

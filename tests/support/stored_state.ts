@@ -7,7 +7,14 @@
  * @module
  */
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import {
+  deepStrictEqual,
+  match,
+  ok,
+  partialDeepStrictEqual,
+  strictEqual,
+} from "node:assert/strict";
+import { parseAllDocuments } from "yaml";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createArchives } from "../../adapters/backups/archive.ts";
@@ -43,6 +50,9 @@ const ADDED_FIELDS =
 
 /** The expected output of 0.3.0 omits this stored token, because of its short life. */
 const UNLISTED_TOKEN = "07c224174d0c152aafa73f046ec16940";
+
+/** A recording with this indentation has only selected resources and fields. */
+const EXCERPT = /^metadata:\n {2}namespace:/;
 
 /** Types whose resources users write, and a server leaves as they are. */
 export const USER_TYPES = [
@@ -93,6 +103,10 @@ function comparable(text: string): string {
   if (!/^ +connected: |type: (ConnectionParams|ProviderJoinConfigs)\./m.test(text)) return text;
   return text.replace(/^ +(connected|version|updated): .*\n/gm, "")
     .replace(/127\.0\.0\.1:\d+/g, "127.0.0.1:PORT");
+}
+
+function documentsOf(text: string): unknown[] {
+  return parseAllDocuments(text).map((document) => document.toJS());
 }
 
 async function expectedOf({ folder }: StoredState): Promise<Map<string, string>> {
@@ -194,7 +208,9 @@ export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> 
     const state = await openState({ store });
     const expected = await expectedOf(stored);
     for (const [type, text] of expected) {
-      strictEqual(comparable(await showAll(state, type)), comparable(text), type);
+      const shown = await showAll(state, type);
+      if (EXCERPT.test(text)) partialDeepStrictEqual(documentsOf(shown), documentsOf(text), type);
+      else strictEqual(comparable(shown), comparable(text), type);
     }
     const machines = await state.list({ namespace: "default", type: "Machines.omni.sidero.dev" });
     await checkMachineStore(
