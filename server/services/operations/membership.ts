@@ -9,6 +9,7 @@
 
 import { sh } from "../../../lib/base/shell.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { draftOf, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   MachineSet,
@@ -18,6 +19,7 @@ import {
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  ANNOTATION_SCALED_DOWN,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
@@ -30,7 +32,11 @@ import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { requestDataWipe, withdrawRequest } from "./requests.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { isRemovalCancelable, withoutRemoval } from "../../../resources/cluster/node_removal.ts";
+import {
+  isRemovalCancelable,
+  scaledDown,
+  withoutRemoval,
+} from "../../../resources/cluster/node_removal.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import {
   describeTooLate,
@@ -124,6 +130,21 @@ export async function replace(operation: Operation, successor: string): Promise<
   ];
 }
 
+/** Otherwise, after a crash right after the size's write, the set could take another machine back. */
+async function keepOthersLeaving(
+  { state, id }: Operation,
+  set: string,
+  size: number,
+): Promise<void> {
+  await retryOnConflict(async () => {
+    for (const { metadata } of listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set })) {
+      const wouldReturn = Number(metadata.annotations[ANNOTATION_SCALED_DOWN]) < size;
+      if (metadata.id === id || !wouldReturn || !isRemovalCancelable(metadata)) continue;
+      await state.update(draftOf(MachineSetNode, scaledDown(metadata, size), { spec: {} }));
+    }
+  });
+}
+
 /** Raises the size of a set, unless a GitOps tool would lower it again. */
 async function growSet(operation: Operation, { metadata }: Node, by: number): Promise<string> {
   const set = getNamed(operation.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
@@ -136,6 +157,7 @@ async function growSet(operation: Operation, { metadata }: Node, by: number): Pr
       `${name} is full, and would remove a machine again; first raise its size to ${size} in ${manager}`,
     );
   }
+  if (!operation.dryRun) await keepOthersLeaving(operation, set.metadata.id, size);
   await writeFor(operation, "update", withSize(set, size));
   return `the size of ${name} is raised to ${size}; raise it in its template too, if it has one`;
 }

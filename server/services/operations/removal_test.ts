@@ -149,6 +149,20 @@ Deno.test("a cancellation raises the size, unless git would lower it again", asy
   await rejects(keep(managed.on(3)), /raise its size to 3 in git source fleet/);
 });
 
+Deno.test("a crash during a cancellation takes no other machine back", async () => {
+  for (const [writes, expected] of ["1: 1 2- 3-", "2: 1 2- 3"].entries()) {
+    await using pool = await startPool();
+    await pool.scale({ workers: 1 });
+    let left = writes;
+    pool.policy.record = () => {
+      if (left-- === 0) throw new CodedError("unavailable", "Killed");
+      return undefined;
+    };
+    await rejects(keep(pool.on(3)), /Killed/);
+    strictEqual(await pool.reconcile(), expected);
+  }
+});
+
 Deno.test("a cancellation removes the machine that has taken the place, unless that is locked", async () => {
   for (const start of [wipeMember, (on: Parameters<typeof keep>[0]) => replace(on, "")]) {
     for (const isLocked of [false, true]) {
