@@ -69,6 +69,17 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     "catalogue.ts",
   ].map((group) => [group]),
   "controllers/config/": [[LOOSE], ["install/"], ["image/"], ["generate/", "maintenance/"]],
+  // No loose files: every file at the top is named.
+  "controllers/safety/": [
+    ["timers.ts", "risk_decision.ts", "presets/"],
+    ["evidence/"],
+    ["guards/"],
+    ["etcd/", "config_risk/"],
+    ["risk/", "probes/"],
+    ["gate/"],
+    ["scheduling/", "rollback/"],
+    ["disruption/"],
+  ],
   "soulstack/": [["destiny/"], ["soul/", "ssh/"], ["hosts/"], ["keeper/"]],
   "soulstack/keeper/": [
     [LOOSE, "config/", "programs/"],

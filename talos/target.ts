@@ -26,7 +26,7 @@ export interface TalosTarget {
 
 declare const cleared: unique symbol;
 
-/** The subject of a destructive call. Only `controllers/safety/disruption/guards.ts` makes one. */
+/** The subject of a destructive call. Only `controllers/safety/guards/guards.ts` makes one. */
 export type Cleared<T> = T & { readonly [cleared]: true };
 
 /** The target of a destructive call. */

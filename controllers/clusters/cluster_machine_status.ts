@@ -62,7 +62,7 @@ import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./ma
 import { isObserved } from "../shared/observed.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
-import { decideCondition, isServing } from "../safety/health/condition.ts";
+import { decideCondition, isServing } from "../safety/evidence/condition.ts";
 
 const INPUTS = {
   machine: one(Machine),

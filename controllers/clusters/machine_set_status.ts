@@ -35,8 +35,8 @@ import {
 } from "../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
-import { awaitingGate } from "../safety/rollout/awaiting_gate.ts";
-import { clusterLockOf, machineLockOf } from "../safety/rollout/slot_state.ts";
+import { awaitingGate } from "../safety/guards/awaiting_gate.ts";
+import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
 import { allocationOf, countedNodes, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "../shared/listed.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";

@@ -55,8 +55,8 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubern
 import { isHidden } from "../safety/config_risk/fields.ts";
 import { appliedOf, isApplied } from "../safety/config_risk/machine_facts.ts";
 import { summarizeRedacted } from "../safety/config_risk/summary.ts";
-import { ACCEPTANCE } from "../safety/risk/risk.ts";
-import { clusterLockOf, machineLockOf } from "../safety/rollout/slot_state.ts";
+import { ACCEPTANCE } from "../safety/risk_decision.ts";
+import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
 import { type NodeMetadataFacts, planNodeMetadata } from "./node_metadata_plan.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 

@@ -22,9 +22,9 @@ import {
   type NodeMetadata,
   type Taint,
 } from "../../talos/config/node_metadata.ts";
-import { findDisruptionWait, nodeChangeIdOf } from "../safety/disruption/operation_ids.ts";
+import { findDisruptionWait, nodeChangeIdOf } from "../safety/guards/operation_ids.ts";
 import { heldTaintRisk } from "../safety/risk/held_taints.ts";
-import { type Acceptance, findRiskHold } from "../safety/risk/risk.ts";
+import { type Acceptance, findRiskHold } from "../safety/risk_decision.ts";
 
 /** The inputs of the plan. */
 export interface NodeMetadataFacts {

@@ -12,7 +12,7 @@ import { type Wait, wait } from "../../lib/cosi/plan.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { clusterLockOf } from "../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../safety/guards/slot_state.ts";
 
 /** The wait for a lock or a pause; `undefined` without either. */
 export function findWriteBlocker({ cluster, maintenance, nowMs }: {

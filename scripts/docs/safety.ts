@@ -3,7 +3,7 @@
 /** Renders the table of guards into the manual's page, and keeps the rest of that page. @module */
 
 import { join } from "node:path";
-import { type Guard, GUARDS, OPERATIONS } from "../../controllers/safety/disruption/guards.ts";
+import { type Guard, GUARDS, OPERATIONS } from "../../controllers/safety/guards/guards.ts";
 import { ROOT } from "../tree.ts";
 import { table } from "./markdown.ts";
 

@@ -10,7 +10,7 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
-import { objectChecksProblem } from "../../controllers/safety/disruption/object_checks.ts";
+import { objectChecksProblem } from "../../controllers/safety/evidence/object_checks.ts";
 import { checkJobProblem } from "../../controllers/lifecycle/upgrade/check_job.ts";
 import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../lib/cosi/resource.ts";

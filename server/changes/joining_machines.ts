@@ -12,7 +12,7 @@
 import { readConfigRisks } from "../../controllers/safety/config_risk/machine_facts.ts";
 import { duplicateNameRisk, nodeNameOf } from "../../controllers/safety/config_risk/node_name.ts";
 import { summarize } from "../../controllers/safety/config_risk/summary.ts";
-import type { Risk } from "../../controllers/safety/risk/risk.ts";
+import type { Risk } from "../../controllers/safety/risk_decision.ts";
 import { refOf, type Resource, type ResourceType } from "../../lib/cosi/resource.ts";
 import { type Content, listResources, peekResource } from "../../lib/cosi/typed.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";

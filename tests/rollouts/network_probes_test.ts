@@ -5,7 +5,7 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../lib/base/errors.ts";
-import { listNetworkProbes } from "../../controllers/safety/verification/network_tests.ts";
+import { listNetworkProbes } from "../../controllers/safety/probes/network_tests.ts";
 import {
   describeFailure,
   describeOpen,
@@ -13,12 +13,9 @@ import {
   isUntested,
   lacksBaseline,
   reopen,
-} from "../../controllers/safety/verification/results.ts";
-import {
-  createProbeRunner,
-  type ProbeAction,
-} from "../../controllers/safety/verification/runner.ts";
-import type { ProbeNode, ProbePorts } from "../../controllers/safety/verification/subject.ts";
+} from "../../controllers/safety/probes/results.ts";
+import { createProbeRunner, type ProbeAction } from "../../controllers/safety/probes/runner.ts";
+import type { ProbeNode, ProbePorts } from "../../controllers/safety/probes/subject.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
 import { admits } from "../../lab/network/firewall.ts";

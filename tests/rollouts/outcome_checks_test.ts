@@ -5,9 +5,9 @@ import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "nod
 import { readNodeWorkloads } from "../../adapters/kubernetes/node_workloads.ts";
 import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import type { MachineEvidence, TalosOutcomes } from "../../talos/outcomes.ts";
-import type { Evidence, Observation } from "../../controllers/safety/health/checks.ts";
-import { baselineOf, withOutcomes } from "../../controllers/safety/health/outcomes.ts";
-import { fakeComponents } from "../../controllers/safety/health/testing.ts";
+import type { Evidence, Observation } from "../../controllers/safety/evidence/checks.ts";
+import { baselineOf, withOutcomes } from "../../controllers/safety/evidence/outcomes.ts";
+import { fakeComponents } from "../../controllers/safety/evidence/testing.ts";
 
 /** How a machine differs from a healthy worker with one application and one DaemonSet. */
 interface World {

@@ -29,7 +29,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
 import { DepartingMachine } from "./departing_machine.ts";
 import { VirtualClock } from "./virtual_clock.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
 
 const CLUSTER = "c";
 const CONTROLLER = "config.ClusterMachineConfigStatusController";

@@ -3,7 +3,7 @@
 /** The Kubernetes API of a simulated cluster, as far as the health gate reads it. @module */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import type { EvidencePorts } from "../../controllers/safety/health/evidence.ts";
+import type { EvidencePorts } from "../../controllers/safety/evidence/evidence.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";

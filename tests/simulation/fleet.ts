@@ -23,10 +23,10 @@ import {
   clusterMachineConfigStatusController,
   type ConfigPort,
 } from "../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
-import type { EvidencePorts } from "../../controllers/safety/health/evidence.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/health/testing.ts";
-import type { EtcdPort } from "../../controllers/safety/rollout/etcd_check.ts";
-import { machineSetSlotsController } from "../../controllers/safety/rollout/machine_set_slots.ts";
+import type { EvidencePorts } from "../../controllers/safety/evidence/evidence.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
+import type { EtcdPort } from "../../controllers/safety/scheduling/etcd_check.ts";
+import { machineSetSlotsController } from "../../controllers/safety/scheduling/machine_set_slots.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";

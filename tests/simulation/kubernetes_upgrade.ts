@@ -11,9 +11,9 @@
  * @module
  */
 
-import { TOLERABLE_CHECKS } from "../../controllers/safety/health/checks.ts";
-import { createHealthGate } from "../../controllers/safety/health/gate.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/health/testing.ts";
+import { TOLERABLE_CHECKS } from "../../controllers/safety/evidence/checks.ts";
+import { createHealthGate } from "../../controllers/safety/gate/gate.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
 import { imagePullRequestController } from "../../controllers/kubernetes/upgrade/image_pull_request.ts";
 import { imagePullStatusController } from "../../controllers/kubernetes/upgrade/image_pull_status.ts";
 import { minorOf } from "../../controllers/kubernetes/upgrade/order.ts";

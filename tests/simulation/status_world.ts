@@ -12,7 +12,7 @@
 import { clusterMachineStatusController } from "../../controllers/clusters/cluster_machine_status.ts";
 import { clusterStatusController } from "../../controllers/clusters/cluster_status.ts";
 import { controlPlaneStatusController } from "../../controllers/clusters/control_plane_status.ts";
-import { HEALTHY_KUBERNETES } from "../../controllers/safety/health/testing.ts";
+import { HEALTHY_KUBERNETES } from "../../controllers/safety/evidence/testing.ts";
 import { machineSetStatusController } from "../../controllers/clusters/machine_set_status.ts";
 import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
 import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";

@@ -43,7 +43,7 @@ import { MachineClass, MachineStatus } from "../../../resources/machine/machine.
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { OBSERVED_SOURCES } from "../../shared/observed.ts";
 import {
   type AllocationFacts,
@@ -57,7 +57,7 @@ import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../safety/health/gate.ts";
+import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../safety/gate/gate.ts";
 import { withHealth } from "./member_health.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";

@@ -24,7 +24,7 @@ import {
   LABEL_CONNECTED,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { createRunningMachine } from "../../safety/health/testing.ts";
+import { createRunningMachine } from "../../safety/evidence/testing.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

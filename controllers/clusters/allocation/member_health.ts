@@ -3,8 +3,8 @@
 /** Runs the health gate on the machines that take over from a leaving machine. @module */
 
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { type Check, mayServeApi } from "../../safety/health/checks.ts";
-import type { HealthGate, HealthReader } from "../../safety/health/gate.ts";
+import { type Check, mayServeApi } from "../../safety/evidence/checks.ts";
+import type { HealthGate, HealthReader } from "../../safety/gate/gate.ts";
 import { findUnobserved } from "../../shared/observed.ts";
 import type { SetMember } from "./members.ts";
 import { replacementsOf } from "./replacements.ts";

@@ -4,8 +4,8 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import type { Finding } from "../../safety/health/checks.ts";
-import type { HealthGate } from "../../safety/health/gate.ts";
+import type { Finding } from "../../safety/evidence/checks.ts";
+import type { HealthGate } from "../../safety/gate/gate.ts";
 import { withHealth } from "./member_health.ts";
 import { fakeMembers, fakeState } from "./testing.ts";
 

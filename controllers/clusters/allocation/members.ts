@@ -16,7 +16,7 @@ import {
   LABEL_CONNECTED,
 } from "../../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
-import { storedCondition } from "../../safety/health/condition.ts";
+import { storedCondition } from "../../safety/evidence/condition.ts";
 import { leaveFirstOf } from "../../../resources/cluster/set_allocation.ts";
 
 /** A MachineSetNode with the state of its machine. */

@@ -16,7 +16,7 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_READY_TO_USE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import {
   type CandidateReader,
   type Demand,

@@ -21,7 +21,7 @@ import {
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { machineSetNodeController } from "./machine_set_node.ts";
 import { createNodePort } from "./node_port.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/evidence/testing.ts";
 import { fakeEtcd } from "../../safety/etcd/testing.ts";
 
 export const NAME = "cluster.MachineSetNodeController";

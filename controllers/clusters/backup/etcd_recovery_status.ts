@@ -54,7 +54,7 @@ import {
   restartKubelets,
   survey,
 } from "./survey.ts";
-import { clear } from "../../safety/disruption/guards.ts";
+import { clear } from "../../safety/guards/guards.ts";
 import {
   describePinnedVolumes,
   PINNED_VOLUME_INPUTS,

@@ -16,7 +16,7 @@ import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { EtcdRecoveryStatusSpec as Run } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { isQuorum } from "../../safety/etcd/quorum.ts";
 import { hasData, isVoting, type ReachableMachine, type SurveyedMachine } from "./survey.ts";
-import { JOIN_TIMEOUT_MS } from "../../safety/disruption/timers.ts";
+import { JOIN_TIMEOUT_MS } from "../../safety/timers.ts";
 
 /** After this time, members that cannot leave the old etcd are wiped together, in ms. */
 const LEAVE_TIMEOUT_MS = 60_000;

@@ -49,7 +49,7 @@ import {
 } from "../../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { InfraProviderCombinedStatus } from "../../../resources/provider/infra_provider.ts";
 

@@ -37,7 +37,7 @@ import {
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 

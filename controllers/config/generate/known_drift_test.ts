@@ -18,7 +18,7 @@ import {
 } from "../../../resources/config/machine_config.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { readConfigRisks } from "../../safety/config_risk/machine_facts.ts";
-import { findRiskHold } from "../../safety/risk/risk.ts";
+import { findRiskHold } from "../../safety/risk_decision.ts";
 import { redactedText } from "../config_text.ts";
 import { compareRunning } from "../../lifecycle/apply/drift.ts";
 import { generateMember, type MemberInputs, secretsAt, textOf } from "./testing_member.ts";

@@ -44,7 +44,7 @@ import {
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_version.ts";
 import type { ChangePort } from "../../shared/change_port.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { type ChannelUpgrade, planRelease } from "./release_plan.ts";
 
 /** The dependencies of release channels. */

@@ -4,7 +4,7 @@
 
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { describeOwner, versionOwnerOf } from "../../../resources/cluster/field_owner.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
 import {
   type LiveView,
   type Resource,

@@ -30,7 +30,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { findPruning } from "../../safety/risk/pruning.ts";
-import { ACCEPTANCE, findRiskHold, type Risk } from "../../safety/risk/risk.ts";
+import { ACCEPTANCE, findRiskHold, type Risk } from "../../safety/risk_decision.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
 import { type GroupPass, type GroupPorts, syncManifestGroup } from "./group_pass.ts";
 import { detailsOf, digestOfGroup, failureOfGroup, isStatusOf } from "./group_progress.ts";

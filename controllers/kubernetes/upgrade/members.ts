@@ -35,8 +35,8 @@ import {
 } from "../../../resources/labels.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
-import type { Finding } from "../../safety/health/checks.ts";
-import { machineLockOf } from "../../safety/rollout/slot_state.ts";
+import type { Finding } from "../../safety/evidence/checks.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { desiredComponents } from "./desired_versions.ts";
 
 /** A Kubernetes component as the cluster's API reports it. */

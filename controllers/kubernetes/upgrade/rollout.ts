@@ -44,15 +44,15 @@ import {
   type HealthGate,
   type HealthPorts,
   WATCHED_MS,
-} from "../../safety/health/gate.ts";
+} from "../../safety/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
-import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import {
   type Recheck,
   RECHECK_SOURCES,
   recheckCluster,
-} from "../../safety/rollout/cluster_recheck.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+} from "../../safety/scheduling/cluster_recheck.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";
 import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";

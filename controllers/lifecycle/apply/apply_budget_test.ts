@@ -15,7 +15,7 @@ import {
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { fakeTarget } from "../../safety/etcd/testing.ts";
-import { liveStatus } from "../../safety/health/testing.ts";
+import { liveStatus } from "../../safety/evidence/testing.ts";
 import { planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 

@@ -39,14 +39,14 @@ import {
   findDisruptionWait,
   isNodeChange,
   nodeChangeIdOf,
-} from "../../safety/disruption/operation_ids.ts";
-import { findChangeBlocker, mayRequestSlot } from "../../safety/rollout/slot_state.ts";
-import { findWaveChange } from "../../safety/rollout/wave_change.ts";
-import { revertsWave } from "../../safety/rollout/waves.ts";
+} from "../../safety/guards/operation_ids.ts";
+import { findChangeBlocker, mayRequestSlot } from "../../safety/guards/slot_state.ts";
+import { findWaveChange } from "../../safety/scheduling/wave_change.ts";
+import { revertsWave } from "../../safety/scheduling/waves.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
-import { planReturn, wasSkippedByRollout } from "../../safety/health/return_plan.ts";
+import { planReturn, wasSkippedByRollout } from "../../safety/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
 import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
@@ -58,7 +58,7 @@ import {
   pause,
   type PendingApply,
 } from "./apply_steps.ts";
-import { LOST_MS } from "../../safety/disruption/timers.ts";
+import { LOST_MS } from "../../safety/timers.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 

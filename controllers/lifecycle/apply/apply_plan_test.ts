@@ -19,7 +19,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isAddedField } from "../../../resources/yaml_spec.ts";
-import type { SlotState } from "../../safety/rollout/slot_state.ts";
+import type { SlotState } from "../../safety/guards/slot_state.ts";
 import { planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 

@@ -17,13 +17,13 @@ import { addedTaints, formatTaint } from "../../../talos/config/node_metadata.ts
 import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
 import type { NodeChange } from "../../safety/config_risk/node_change.ts";
 import { summarize } from "../../safety/config_risk/summary.ts";
-import { isLocked, mayRequestSlot } from "../../safety/rollout/slot_state.ts";
+import { isLocked, mayRequestSlot } from "../../safety/guards/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import type { Admission } from "../../safety/verification/admission.ts";
+import type { Admission } from "../../safety/gate/admission.ts";
 import { redactedText, secretHashesOf } from "../../config/config_text.ts";
 import { expecting } from "./drift.ts";
 import { changeOf } from "../../config/last_change.ts";
-import { isTalosReady, planReturn, type ReturnFacts } from "../../safety/health/return_plan.ts";
+import { isTalosReady, planReturn, type ReturnFacts } from "../../safety/gate/return_plan.ts";
 import type { TrialAnswer } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { EtcdLoss } from "./etcd_loss.ts";
@@ -43,7 +43,7 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */
   readonly refusal?: Reason | undefined;
   readonly nodeChange?: NodeChange | undefined;
-  /** By `safety/health/condition.ts`. */
+  /** By `safety/evidence/condition.ts`. */
   readonly isBroken?: boolean;
   readonly riskHold?: Reason | undefined;
   /** When this server started. */

@@ -41,7 +41,7 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findDisruptionWait, findYield } from "../../safety/disruption/operation_ids.ts";
+import { findDisruptionWait, findYield } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/installation.ts";
@@ -55,8 +55,8 @@ import {
   findConfigHold,
   findNodeChange,
 } from "../../safety/config_risk/machine_facts.ts";
-import type { EtcdPort } from "../../safety/rollout/etcd_check.ts";
-import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/rollout/slot_state.ts";
+import type { EtcdPort } from "../../safety/scheduling/etcd_check.ts";
+import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./apply_plan.ts";
@@ -76,11 +76,11 @@ import {
   HEALTH_SOURCES,
   type HealthGate,
   type HealthPorts,
-} from "../../safety/health/gate.ts";
-import { storedCondition } from "../../safety/health/condition.ts";
+} from "../../safety/gate/gate.ts";
+import { storedCondition } from "../../safety/evidence/condition.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
-import { ADMISSION, withProbes } from "../../safety/verification/admission.ts";
+import { ADMISSION, withProbes } from "../../safety/gate/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
 import {
   DRIFT_INPUTS,

@@ -29,11 +29,11 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { TalosEtcdMember, TalosIdentity } from "../../../resources/talos_cache/cluster.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { clusterMachineIdentityController } from "../../clusters/cluster_machine_identity.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/evidence/testing.ts";
 import {
   configVerificationController,
   type VerificationPorts,
-} from "../../safety/verification/config_verification.ts";
+} from "../../safety/gate/config_verification.ts";
 import { createMachine, enterStage, ID, startFixture } from "./testing_machine.ts";
 
 const CONTROLLER = "config.ClusterMachineConfigStatusController";

@@ -22,7 +22,7 @@ import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { driftRisk } from "../../safety/config_risk/drift.ts";
 import { isApplied } from "../../safety/config_risk/machine_facts.ts";
-import { ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { type ImportFacts, isBeingImported } from "./adoption_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";

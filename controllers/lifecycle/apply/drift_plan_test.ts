@@ -32,7 +32,7 @@ import {
   createRunningMachine,
   fakeComponents,
   HEALTHY_KUBERNETES,
-} from "../../safety/health/testing.ts";
+} from "../../safety/evidence/testing.ts";
 import {
   clusterMachineConfigStatusController,
   type ConfigStatusPorts,

@@ -14,8 +14,8 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { SlotState } from "../../safety/rollout/slot_state.ts";
-import { JOIN_TIMEOUT_MS } from "../../safety/disruption/timers.ts";
+import type { SlotState } from "../../safety/guards/slot_state.ts";
+import { JOIN_TIMEOUT_MS } from "../../safety/timers.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 

@@ -28,13 +28,13 @@ import {
   createRunningMachine,
   fakeComponents,
   HEALTHY_KUBERNETES,
-} from "../../safety/health/testing.ts";
+} from "../../safety/evidence/testing.ts";
 import {
   clusterMachineConfigStatusController,
   type ConfigStatusPorts,
 } from "./cluster_machine_config_status.ts";
 import { disruptionControllers } from "../../safety/disruption/testing.ts";
-import { ETCD_DOWN_MS } from "../../safety/disruption/timers.ts";
+import { ETCD_DOWN_MS } from "../../safety/timers.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 

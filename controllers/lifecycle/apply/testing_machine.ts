@@ -18,7 +18,7 @@ import {
   clusterMachineConfigStatusController,
   type ConfigPort,
 } from "./cluster_machine_config_status.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/evidence/testing.ts";
 import { disruptionControllers } from "../../safety/disruption/testing.ts";
 
 export const ID = "1d4f0c6e-0000-4000-8000-000000000001";

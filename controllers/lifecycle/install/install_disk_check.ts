@@ -25,7 +25,7 @@ import {
 } from "../../config/install/install_disk_choice.ts";
 import { readInstallableDisks } from "../../config/install/present_disks.ts";
 import { installDiskRisks, OVERWRITE_POLICY } from "../../safety/risk/install_disk.ts";
-import { ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 
 const INPUTS = {

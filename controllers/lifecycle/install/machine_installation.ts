@@ -33,13 +33,13 @@ import {
   type ImagePorts,
   INSTALL_RISK_SOURCES,
 } from "../../safety/risk/image_change.ts";
-import { CLUSTER_LOCK } from "../../safety/rollout/slot_state.ts";
+import { CLUSTER_LOCK } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { imageOfMachine, type InstallImageSource } from "../../config/install/install_image.ts";
 import { afterFailure, planMachineInstallation } from "../../config/install/installation_plan.ts";
-import { clear } from "../../safety/disruption/guards.ts";
+import { clear } from "../../safety/guards/guards.ts";
 import { createDiskCheck, findDiskHold, INSTALL_DISK_SOURCES } from "./install_disk_check.ts";
 
 /** The Talos calls of an installation. */

@@ -49,8 +49,8 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { listActiveSlots, REMOVAL_ID } from "../../safety/disruption/operation_ids.ts";
-import { isRequestFor } from "../../safety/disruption/pending_operations.ts";
+import { listActiveSlots, REMOVAL_ID } from "../../safety/guards/operation_ids.ts";
+import { isRequestFor } from "../../safety/guards/pending_operations.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import {
@@ -66,7 +66,7 @@ import {
   isStaying,
   type MachineNode,
 } from "../../safety/disruption/machine_node.ts";
-import { HAS_HEALTH_CHECKS } from "../../safety/disruption/policy.ts";
+import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 
 /** Inputs that are read only for machines that are being removed. */

@@ -43,7 +43,7 @@ import {
   NO_RESET_MS,
   SESSION_MS,
   TAKES_EFFECT_MS,
-} from "../../safety/disruption/timers.ts";
+} from "../../safety/timers.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";

@@ -17,7 +17,7 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { NodePort } from "../../clusters/allocation/node_port.ts";
 import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
 import { planRepair, type RepairAction } from "./repair_plan.ts";
-import { createHealthGate } from "../../safety/health/gate.ts";
+import { createHealthGate } from "../../safety/gate/gate.ts";
 import { type FinalCheckPorts, UNCHECKED } from "../../safety/disruption/final_check.ts";
 
 /** The dependencies of auto-repair. */

@@ -27,7 +27,7 @@ import {
   createRunningMachine,
   fakeComponents,
   HEALTHY_KUBERNETES,
-} from "../../safety/health/testing.ts";
+} from "../../safety/evidence/testing.ts";
 import { clusterRepairStatusController } from "./cluster_repair_status.ts";
 
 Deno.test("a repair waits for a restore, and skips a machine that is being upgraded", async () => {

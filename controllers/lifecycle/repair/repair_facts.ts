@@ -42,13 +42,13 @@ import {
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { repairIdOf } from "../../safety/disruption/operation_ids.ts";
+import { repairIdOf } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
-import { HEALTH_SOURCES, type HealthGate } from "../../safety/health/gate.ts";
+import { HEALTH_SOURCES, type HealthGate } from "../../safety/gate/gate.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import {
@@ -58,7 +58,7 @@ import {
   type Intent,
   runFinalCheck,
 } from "../../safety/disruption/final_check.ts";
-import { decideCondition, readConditionEvidence } from "../../safety/health/condition.ts";
+import { decideCondition, readConditionEvidence } from "../../safety/evidence/condition.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */

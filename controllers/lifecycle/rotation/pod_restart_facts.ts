@@ -24,16 +24,16 @@ import {
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
-import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../../safety/health/gate.ts";
-import { machineLockOf } from "../../safety/rollout/slot_state.ts";
-import { listNetworkProbes } from "../../safety/verification/network_tests.ts";
-import { lacksBaseline, withoutSkipped } from "../../safety/verification/results.ts";
+import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../../safety/gate/gate.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
+import { listNetworkProbes } from "../../safety/probes/network_tests.ts";
+import { lacksBaseline, withoutSkipped } from "../../safety/probes/results.ts";
 import {
   findSubject,
   type ProbePorts,
   type ProbeSubject,
   SUBJECT_SOURCES,
-} from "../../safety/verification/subject.ts";
+} from "../../safety/probes/subject.ts";
 import { type RestartFacts, type RestartMember, selectRestart } from "./restart_plan.ts";
 import { rotationOf } from "../../shared/rotation_steps.ts";
 import { listOldPods, listRestarts, type OldPod, readSystemPods } from "./system_pods.ts";

@@ -31,19 +31,15 @@ import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { createHealthGate, HEALTH_POLL_MS } from "../../safety/health/gate.ts";
+import { createHealthGate, HEALTH_POLL_MS } from "../../safety/gate/gate.ts";
 import { findWriteBlocker } from "../../kubernetes/write_blocker.ts";
 import {
   isUntested,
   lacksBaseline,
   messageOf,
   withoutSkipped,
-} from "../../safety/verification/results.ts";
-import {
-  createProbeRunner,
-  PROBE_POLL_MS,
-  type ProbeRunner,
-} from "../../safety/verification/runner.ts";
+} from "../../safety/probes/results.ts";
+import { createProbeRunner, PROBE_POLL_MS, type ProbeRunner } from "../../safety/probes/runner.ts";
 import { findWork, INPUTS, type PodRestartPorts, type Work } from "./pod_restart_facts.ts";
 import { planRestart, type RestartStep } from "./restart_plan.ts";
 import { KUBE_PROXY } from "./system_pods.ts";

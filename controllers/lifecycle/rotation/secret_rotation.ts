@@ -45,7 +45,7 @@ import {
 } from "../../../talos/config/secrets/bundle.ts";
 import { CA_LIFETIME_MS, createCa } from "../../../talos/config/secrets/pki.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { BLOCKER_SOURCES, findBlockers, type VerificationPorts } from "./blockers.ts";
 import {
   CLOCK_LEEWAY_MS,

@@ -48,7 +48,7 @@ import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { planMaintenanceTask, type Progress } from "./maintenance_task_plan.ts";
-import { clear } from "../../safety/disruption/guards.ts";
+import { clear } from "../../safety/guards/guards.ts";
 import type { ClearedTarget } from "../../../talos/target.ts";
 import { readInstallableDisks, requireSameDisk } from "../../config/install/present_disks.ts";
 

@@ -28,14 +28,14 @@ import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import { isTalosReady } from "../../safety/health/return_plan.ts";
+import { isTalosReady } from "../../safety/gate/return_plan.ts";
 import { storedRisk } from "../../safety/risk/pending_upgrades.ts";
 import { READ_AGAIN_MS } from "../../safety/risk/schematic_texts.ts";
 import {
   findChangeBlocker,
   mayRequestSlot,
   type SlotFields,
-} from "../../safety/rollout/slot_state.ts";
+} from "../../safety/guards/slot_state.ts";
 import { rememberImage } from "../../config/image/earlier_images.ts";
 import { whyNewerThanDesired } from "./newer_than_desired.ts";
 import { identify, isSameImage, mayBeRunning } from "../../config/image/system_image.ts";
@@ -57,7 +57,7 @@ import {
   needsCleanUp,
   planInProgress,
 } from "./upgrade_steps.ts";
-import { BROKEN_MS, LOST_MS } from "../../safety/disruption/timers.ts";
+import { BROKEN_MS, LOST_MS } from "../../safety/timers.ts";
 /** Plans the next step of a machine's upgrade. */
 export function planMachineUpgrade(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,

@@ -18,7 +18,7 @@ import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { SlotState } from "../../safety/rollout/slot_state.ts";
+import type { SlotState } from "../../safety/guards/slot_state.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";

@@ -22,7 +22,7 @@ import {
   imageRisksOf,
   readNextSchematic,
 } from "../../safety/risk/image_change.ts";
-import { ACCEPTANCE, findRiskHold } from "../../safety/risk/risk.ts";
+import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import type { SchematicReader } from "../../safety/risk/schematic_texts.ts";
 import { identify, isSameImage } from "../../config/image/system_image.ts";
 import type { UpgradeFacts } from "./upgrade_facts.ts";

@@ -38,14 +38,14 @@ import {
   TalosUpgradeStatus,
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
-import { createHealthGate, type HealthPorts } from "../../safety/health/gate.ts";
+import { createHealthGate, type HealthPorts } from "../../safety/gate/gate.ts";
 import {
   type ClusterRegression,
   type Recheck,
   RECHECK_SOURCES,
   recheckCluster,
-} from "../../safety/rollout/cluster_recheck.ts";
-import { clusterLockOf } from "../../safety/rollout/slot_state.ts";
+} from "../../safety/scheduling/cluster_recheck.ts";
+import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { admissionKeyOf } from "./upgrade_facts.ts";
 import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.ts";

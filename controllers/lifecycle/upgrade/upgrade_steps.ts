@@ -24,11 +24,11 @@ import {
   findYield,
   isReleased,
   upgradeIdOf,
-} from "../../safety/disruption/operation_ids.ts";
-import { isServing } from "../../safety/health/condition.ts";
-import { isTalosReady } from "../../safety/health/return_plan.ts";
-import { HEALTH_POLL_MS } from "../../safety/health/gate.ts";
-import { isLocked } from "../../safety/rollout/slot_state.ts";
+} from "../../safety/guards/operation_ids.ts";
+import { isServing } from "../../safety/evidence/condition.ts";
+import { isTalosReady } from "../../safety/gate/return_plan.ts";
+import { HEALTH_POLL_MS } from "../../safety/gate/gate.ts";
+import { isLocked } from "../../safety/guards/slot_state.ts";
 import {
   identify,
   type Image,
@@ -56,7 +56,7 @@ import {
   SKIPPED_MS,
   UPGRADE_IGNORED_MS,
   YIELDED_MS,
-} from "../../safety/disruption/timers.ts";
+} from "../../safety/timers.ts";
 import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
 
 /** Timeout of an etcd downgrade. @limit Rollouts */

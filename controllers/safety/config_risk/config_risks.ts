@@ -3,7 +3,7 @@
 /** The risk check of a machine configuration. @module */
 
 import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
 import { findSubnetOverlaps, findUnmatchedSubnets, predictNodeIps } from "./node_addresses.ts";
 import { findNodeRisks } from "./node_change.ts";

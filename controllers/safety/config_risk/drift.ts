@@ -9,7 +9,7 @@ import type { ClusterMachineConfigStatus } from "../../../resources/config/machi
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 
 /** @param isKnown A user asks for a change while the drift is reported. Others wait on every server. */
 export function driftRisk({ sha256, settings }: ConfigDrift, isKnown = false): Risk {

@@ -11,7 +11,7 @@ import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
 import { subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { type Documents, valueOf } from "./fields.ts";
 
 const APID_PORT = 50000;

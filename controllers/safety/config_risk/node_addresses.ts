@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { canonicalAddress, parseIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import {
   type Documents,
   isControlPlane,

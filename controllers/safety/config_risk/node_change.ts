@@ -4,7 +4,7 @@
 
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { addedTaints, formatTaint, isEvicting } from "../../../talos/config/node_metadata.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { findNodeIpRisks } from "./node_addresses.ts";
 import type { NodeFacts } from "./node_facts.ts";
 import { findRenameRisks } from "./node_name.ts";

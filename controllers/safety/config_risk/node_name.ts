@@ -4,7 +4,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { type Documents, isHidden, textsOf, valueOf } from "./fields.ts";
 
 /** The settings that decide the node name. */

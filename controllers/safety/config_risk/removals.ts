@@ -3,7 +3,7 @@
 /** Finds removed documents on which a machine's data or its next boot may depend. @module */
 
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import type { Documents } from "./fields.ts";
 
 const VOLUME_KIND = /^(?:User|Raw|Existing|External)VolumeConfig$/;

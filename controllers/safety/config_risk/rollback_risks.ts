@@ -10,7 +10,7 @@
 import { versionOfImage } from "../../../lib/lang/version.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { type Documents, mainValueOf } from "./fields.ts";
 import { type ConfiguredVolumes, isSameVolume } from "./volumes.ts";
 

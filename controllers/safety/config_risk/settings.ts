@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import {
   apiServerFlagOf,
   type Documents,

@@ -13,7 +13,7 @@ import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { ConfigDocument } from "../../../talos/config/documents.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import { documentsOf } from "../../config/config_text.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { isHidden, mainValueOf, textsOf } from "./fields.ts";
 import type { NodeReader } from "./node_facts.ts";
 

@@ -7,7 +7,7 @@ import type { ConfigDocument } from "../../../talos/config/documents.ts";
 import { findNearestKind } from "../../../talos/config/schema/mistakes.ts";
 import { SCHEMA_VERSION } from "../../../talos/config/schema/schema.ts";
 import { isUnknownKind } from "../../../talos/config/schema/unknown_document.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 
 /** The redacted content of each such document, by `KIND` or `KIND/NAME`. */
 export type UnknownDocuments = ReadonlyMap<string, string>;

@@ -3,7 +3,7 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { clusterOfRisk, isAdminRisk } from "../../../resources/risk/risk.ts";
-import { assessRisks } from "../risk/risk.ts";
+import { assessRisks } from "../risk_decision.ts";
 import { configOf, document, risksOf } from "./testing.ts";
 import { findUnknownDocumentRisks } from "./unknown_documents.ts";
 

@@ -10,7 +10,7 @@ import { RAISE_CONTRACT } from "../../../talos/config/convert/advice.ts";
 import { MOVES } from "../../../talos/config/convert/moves.ts";
 import { encryptedVolumes, fieldsOf, isServerKey } from "../../../talos/config/encryption.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import {
   apiServerFlagOf,
   type Documents,

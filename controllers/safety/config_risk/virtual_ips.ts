@@ -8,7 +8,7 @@ import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { TalosLinkStatus } from "../../../resources/talos_cache/network.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import { documentsOf } from "../../config/config_text.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { type Documents, isHidden, mainValueOf } from "./fields.ts";
 import type { ConfigSummary } from "./summary.ts";
 

@@ -19,7 +19,7 @@ import {
   type VolumeKey,
 } from "../../../talos/config/encryption.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
-import type { Risk } from "../risk/risk.ts";
+import type { Risk } from "../risk_decision.ts";
 import { type Documents, isHidden, mainValueOf } from "./fields.ts";
 
 /** A key. Its fingerprint is empty if the passphrase was redacted. */

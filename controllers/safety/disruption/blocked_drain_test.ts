@@ -6,17 +6,17 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { createWorld } from "./testing_world.ts";
-import { machineSetSlotsController } from "../rollout/machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduling/machine_set_slots.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
-import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
-import { BUDGET_INPUTS, gatherBudgetFacts } from "./budget_facts.ts";
+import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../evidence/testing.ts";
+import { BUDGET_INPUTS, gatherBudgetFacts } from "../scheduling/budget_facts.ts";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { assignBudgetSlots } from "./budget_plan.ts";
+import { assignBudgetSlots } from "../scheduling/budget_plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import {
   ClusterMachine,

@@ -31,7 +31,7 @@ import {
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
-import { REPLACEMENT_MS } from "./timers.ts";
+import { REPLACEMENT_MS } from "../timers.ts";
 
 /** A node of a cluster. */
 export interface NodeReference {

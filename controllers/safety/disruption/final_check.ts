@@ -43,28 +43,28 @@ import {
   type Guarded,
   type Operation,
   type Refusals,
-} from "./guards.ts";
+} from "../guards/guards.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listUnavailable } from "../etcd/mutex.ts";
 import { findQuorumRisk } from "../etcd/quorum.ts";
-import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../health/condition.ts";
+import { CONDITION_INPUTS, decideCondition, readConditionEvidence } from "../evidence/condition.ts";
 import { listConnected, type SurveyPort, trySurveyEtcd } from "../etcd/survey.ts";
-import type { HealthPorts } from "../health/gate.ts";
-import { findDisruptionWait, listActiveSlots } from "./operation_ids.ts";
+import type { HealthPorts } from "../gate/gate.ts";
+import { findDisruptionWait, listActiveSlots } from "../guards/operation_ids.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { checkDataSurvives } from "./object_checks.ts";
-import { findBudgetRefusal } from "./budget_plan.ts";
-import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
+import { checkDataSurvives } from "../evidence/object_checks.ts";
+import { findBudgetRefusal } from "../scheduling/budget_plan.ts";
+import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "../scheduling/budget_facts.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { TalosNodename } from "../../../resources/talos_cache/cluster.ts";
-import { FRESH_MS } from "./timers.ts";
+import { FRESH_MS } from "../timers.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { readHolds } from "./holds.ts";
+import { readHolds } from "../guards/holds.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 

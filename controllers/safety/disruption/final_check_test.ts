@@ -23,12 +23,12 @@ import {
 } from "../../../resources/labels.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
-import { FRESH_MS } from "./timers.ts";
+import { FRESH_MS } from "../timers.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { markUnavailable } from "../etcd/mutex.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { liveStatus } from "../health/testing.ts";
+import { liveStatus } from "../evidence/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";

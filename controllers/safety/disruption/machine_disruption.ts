@@ -49,21 +49,25 @@ import {
   HEALTH_SOURCES,
   type HealthGate,
   type HealthPorts,
-} from "../health/gate.ts";
-import type { EtcdPort } from "../rollout/etcd_check.ts";
+} from "../gate/gate.ts";
+import type { EtcdPort } from "../scheduling/etcd_check.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
-import { type Admission, withProbes } from "../verification/admission.ts";
-import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
-import { findNeededDrain, listPendingOperations, OPERATION_INPUTS } from "./pending_operations.ts";
+import { type Admission, withProbes } from "../gate/admission.ts";
+import { REBOOT_ADMISSION } from "../gate/reboot_plan.ts";
+import {
+  findNeededDrain,
+  listPendingOperations,
+  OPERATION_INPUTS,
+} from "../guards/pending_operations.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { enter, planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
-import { AWAY_MS } from "./timers.ts";
-import { CONDITION_INPUTS, readConditionEvidence } from "../health/condition.ts";
-import { HOLD_INPUTS, readHolds } from "./holds.ts";
-import { HAS_HEALTH_CHECKS } from "./policy.ts";
+import { AWAY_MS } from "../timers.ts";
+import { CONDITION_INPUTS, readConditionEvidence } from "../evidence/condition.ts";
+import { HOLD_INPUTS, readHolds } from "../guards/holds.ts";
+import { HAS_HEALTH_CHECKS } from "../guards/policy.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { findMachineNode, readCordon } from "./machine_node.ts";
 import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";

@@ -26,12 +26,12 @@ import {
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { listUnavailable } from "../etcd/mutex.ts";
-import { liveStatus } from "../health/testing.ts";
-import { clusterDisruptionsController } from "./cluster_disruptions.ts";
+import { liveStatus } from "../evidence/testing.ts";
+import { clusterDisruptionsController } from "../scheduling/cluster_disruptions.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
 import { NOTHING_TO_DRAIN } from "./testing.ts";
 import { createWorld, reconcile } from "./testing_world.ts";
-import { AWAY_MS, BROKEN_MS } from "./timers.ts";
+import { AWAY_MS, BROKEN_MS } from "../timers.ts";
 
 /** A machine with one pod. `calls` lists the changes that the machine and its node have seen. */
 function start(id: string, members?: string) {

@@ -21,7 +21,7 @@ import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import type { DrainPort, NodeReference } from "./drain.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
-import type { Condition } from "../health/condition.ts";
+import type { Condition } from "../evidence/condition.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { Machine } from "../../../resources/machine/machine.ts";

@@ -19,8 +19,8 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { liveStatus } from "../health/testing.ts";
-import { findNeededDrain } from "./pending_operations.ts";
+import { liveStatus } from "../evidence/testing.ts";
+import { findNeededDrain } from "../guards/pending_operations.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,

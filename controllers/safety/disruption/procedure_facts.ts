@@ -8,12 +8,12 @@ import type {
   MachineDisruptionSpec,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
-import type { GatedChange } from "../health/gate.ts";
-import type { Verdict } from "../health/stabilization.ts";
-import type { OperationFacts, PendingOperation } from "./pending_operations.ts";
+import type { GatedChange } from "../gate/gate.ts";
+import type { Verdict } from "../gate/stabilization.ts";
+import type { OperationFacts, PendingOperation } from "../guards/pending_operations.ts";
 import type { Cordon } from "./machine_node.ts";
-import type { ConditionEvidence } from "../health/condition.ts";
-import type { Holds } from "./holds.ts";
+import type { ConditionEvidence } from "../evidence/condition.ts";
+import type { Holds } from "../guards/holds.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
 export interface ProcedureFacts extends OperationFacts {

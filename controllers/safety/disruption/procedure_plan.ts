@@ -29,11 +29,15 @@ import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { decideRebootSlot, planReboot } from "./requested_reboot.ts";
-import { findRequest, listPendingOperations, type PendingOperation } from "./pending_operations.ts";
-import { NO_API_MS } from "./timers.ts";
-import { applies, asGuarded, findRefusal } from "./guards.ts";
-import { admits, isFarBack } from "./budget_plan.ts";
-import { decideCondition } from "../health/condition.ts";
+import {
+  findRequest,
+  listPendingOperations,
+  type PendingOperation,
+} from "../guards/pending_operations.ts";
+import { NO_API_MS } from "../timers.ts";
+import { applies, asGuarded, findRefusal } from "../guards/guards.ts";
+import { admits, isFarBack } from "../scheduling/budget_plan.ts";
+import { decideCondition } from "../evidence/condition.ts";
 import {
   CALL_RETRY_MS,
   type Changes,
@@ -43,7 +47,7 @@ import {
   type ProcedureFacts,
   type Situation,
 } from "./procedure_facts.ts";
-import { isNodeChange, lacksRolloutSlot } from "./operation_ids.ts";
+import { isNodeChange, lacksRolloutSlot } from "../guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;

@@ -7,7 +7,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { liveStatus } from "../health/testing.ts";
+import { liveStatus } from "../evidence/testing.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 import {
   BASIC,

@@ -25,7 +25,7 @@ import {
   REBOOTING,
   ZERO,
 } from "./testing_procedure.ts";
-import { LOST_MS } from "./timers.ts";
+import { LOST_MS } from "../timers.ts";
 
 type Facts = Partial<ProcedureFacts>;
 

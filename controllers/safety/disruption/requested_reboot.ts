@@ -12,14 +12,14 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { asGuarded, findRefusal } from "./guards.ts";
-import type { PendingOperation } from "./pending_operations.ts";
+import { asGuarded, findRefusal } from "../guards/guards.ts";
+import type { PendingOperation } from "../guards/pending_operations.ts";
 import { CALL_RETRY_MS, type Move, type Situation } from "./procedure_facts.ts";
-import { LOST_MS, YIELD_MS } from "./timers.ts";
+import { LOST_MS, YIELD_MS } from "../timers.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { HEALTH_POLL_MS } from "../health/gate.ts";
+import { HEALTH_POLL_MS } from "../gate/gate.ts";
 
 const { MachineLocked, WaitingForHealthyMachine, WaitingForRolloutSlot } = RolloutReason;
 /** The reasons of a machine set in which a change waits for a slot. */

@@ -20,10 +20,10 @@ import {
   UNREADY,
   ZERO,
 } from "./testing_procedure.ts";
-import { LOST_MS, YIELD_MS } from "./timers.ts";
+import { LOST_MS, YIELD_MS } from "../timers.ts";
 import { create } from "@bufbuild/protobuf";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { liveStatus } from "../health/testing.ts";
+import { liveStatus } from "../evidence/testing.ts";
 
 const NO_SLOT = { slots: undefined };
 const NO_BUDGET = { budget: undefined };

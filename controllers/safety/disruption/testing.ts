@@ -3,12 +3,12 @@
 /** The disruption controllers, for tests of the operations that wait for them. @module */
 
 import type { Controller } from "../../../lib/cosi/controller.ts";
-import { clusterDisruptionsController } from "./cluster_disruptions.ts";
+import { clusterDisruptionsController } from "../scheduling/cluster_disruptions.ts";
 import type { DrainPort } from "./drain.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
 import type { FinalCheck } from "./final_check.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { clear } from "./guards.ts";
+import { clear } from "../guards/guards.ts";
 
 /** Kubernetes calls for a cluster without nodes. */
 export const NOTHING_TO_DRAIN: DrainPort = {

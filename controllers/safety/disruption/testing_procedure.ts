@@ -22,7 +22,7 @@ import {
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { planDisruption } from "./procedure_plan.ts";
-import { liveStatus } from "../health/testing.ts";
+import { liveStatus } from "../evidence/testing.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { ProcedureFacts } from "./procedure_facts.ts";
 

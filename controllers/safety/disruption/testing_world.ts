@@ -20,7 +20,7 @@ import {
 import type { Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS, liveStatus } from "../health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS, liveStatus } from "../evidence/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { parseContract } from "../../../talos/config/contract.ts";

@@ -23,7 +23,7 @@ import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import { isMemberAt, memberHex, type Survey } from "./survey.ts";
 import { findQuorumRisk } from "./quorum.ts";
-import { JOINING_MS, PROOF_MS } from "../disruption/timers.ts";
+import { JOINING_MS, PROOF_MS } from "../timers.ts";
 
 /** A control plane of the cluster, including one that is being removed. */
 export interface AuditedMachine {

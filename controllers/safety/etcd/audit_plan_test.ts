@@ -4,7 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
-import { JOINING_MS, PROOF_MS } from "../disruption/timers.ts";
+import { JOINING_MS, PROOF_MS } from "../timers.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
 import { memberHex, surveyEtcd } from "./survey.ts";
 import { fakeEtcd, fakeTarget } from "./testing.ts";

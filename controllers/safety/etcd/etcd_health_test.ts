@@ -8,7 +8,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
 import { TalosService } from "../../../resources/talos_cache/runtime.ts";
-import { liveStatus } from "../health/testing.ts";
+import { liveStatus } from "../evidence/testing.ts";
 import { etcdFaultOf, etcdHealthOf } from "./etcd_health.ts";
 
 const service = (spec: object) => ({ etcd: fakeResource(TalosService, "m/etcd", spec) });

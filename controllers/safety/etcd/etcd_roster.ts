@@ -45,9 +45,9 @@ import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts
 import { withEtcdMutex } from "./mutex.ts";
 import { findVoter, listConnected, memberName, surveyEtcd, type SurveyPort } from "./survey.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { HOLD_INPUTS, type Holds, readHolds } from "../disruption/holds.ts";
+import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { findQuorumRisk } from "./quorum.ts";
-import { clear, findRefusal } from "../disruption/guards.ts";
+import { clear, findRefusal } from "../guards/guards.ts";
 
 /** The inputs that are read only for control plane machine sets. */
 const AUDITED = {

@@ -17,7 +17,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { type PendingPorts, pendingRisks } from "./pending.ts";
-import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "./risk.ts";
+import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "../risk_decision.ts";
 
 /** The acknowledgement of a change that is never made expires after this time. @limit Rollouts */
 const UNUSED_MS = 3_600_000;

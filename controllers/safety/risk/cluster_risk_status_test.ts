@@ -7,7 +7,7 @@ import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { planClusterRiskStatus } from "./cluster_risk_status.ts";
-import { assessRisks, findRiskHold } from "./risk.ts";
+import { assessRisks, findRiskHold } from "../risk_decision.ts";
 
 const RISK = {
   reason: RiskReason.VolumeLockout("lost"),

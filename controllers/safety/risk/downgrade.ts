@@ -16,7 +16,7 @@ import {
 import type { TalosUpgradeStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { Image } from "../../config/image/system_image.ts";
-import type { Risk } from "./risk.ts";
+import type { Risk } from "../risk_decision.ts";
 
 function downgrade(product: string, running: string, wanted: string): Risk {
   return {

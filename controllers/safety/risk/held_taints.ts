@@ -6,7 +6,7 @@ import { derived, many } from "../../../lib/cosi/inputs.ts";
 import { NodeMetadataStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import type { LocatedRisk, Risk } from "./risk.ts";
+import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
 /** No user has asked for this change, so it waits on every server. */
 export function heldTaintRisk(taint: string): Risk {

@@ -16,7 +16,7 @@ import {
   schematicParts,
 } from "../../../talos/config/schematic_text.ts";
 import { findArgumentRisks, networkArgumentsOf, type NextBoot } from "./image_arguments.ts";
-import type { Risk } from "./risk.ts";
+import type { Risk } from "../risk_decision.ts";
 
 /** An installation or an upgrade. */
 export interface ImageChange extends Omit<NextBoot, "args" | "hasEmbeddedConfig"> {

@@ -15,7 +15,7 @@ import {
 } from "../../../resources/talos/kernel_arguments.ts";
 import type { RunningImage } from "../../config/image/running_image.ts";
 import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
-import type { Risk } from "./risk.ts";
+import type { Risk } from "../risk_decision.ts";
 
 /** How the machine will boot with the new image. */
 export interface NextBoot {

@@ -60,7 +60,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { findImageRisks, type ImageChange } from "./image.ts";
 import { hasEarlyConfig, networkArgumentsOf } from "./image_arguments.ts";
-import { ACCEPTANCE, findRiskHold, type Risk } from "./risk.ts";
+import { ACCEPTANCE, findRiskHold, type Risk } from "../risk_decision.ts";
 import { createSchematicReader, type SchematicReader } from "./schematic_texts.ts";
 
 /** The inputs of {@linkcode imageRisksOf}, for a ClusterMachine. */

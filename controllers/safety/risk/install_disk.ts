@@ -34,7 +34,7 @@ import { MachineClass, MachineStatus } from "../../../resources/machine/machine.
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
-import type { LocatedRisk, Risk } from "./risk.ts";
+import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
 /** The settings that allow an installation over an old operating system. */
 export interface OverwritePolicy {

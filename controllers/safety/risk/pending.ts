@@ -15,7 +15,7 @@ import { PENDING_CONFIG_RISKS } from "../config_risk/machine_facts.ts";
 import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import { pendingPruningRisks } from "./pruning.ts";
-import type { LocatedRisk } from "./risk.ts";
+import type { LocatedRisk } from "../risk_decision.ts";
 import { PENDING_DISK_RISKS } from "./install_disk.ts";
 
 /** What the checks need besides the state. */

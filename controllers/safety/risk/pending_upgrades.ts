@@ -13,7 +13,7 @@ import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { rememberedTalos } from "../../config/image/earlier_images.ts";
 import { findKubernetesDowngrade, findTalosDowngrade } from "./downgrade.ts";
-import type { LocatedRisk, Risk } from "./risk.ts";
+import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
 /** A risk as a MachineUpgrade stores it. */
 export function storedRisk(

@@ -25,7 +25,7 @@ import {
 } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
-import type { LocatedRisk, Risk } from "./risk.ts";
+import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
 /** The text of a group, which clients may have compressed. */
 type TextOf = (group: ManifestGroup) => string;

@@ -21,7 +21,7 @@ import {
 } from "../../../controllers/kubernetes/manifests/difference.ts";
 import { readMembers } from "../../../controllers/kubernetes/upgrade/members.ts";
 import { checkUpgrade } from "../../../controllers/kubernetes/upgrade/pre_checks.ts";
-import { clusterLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
+import { clusterLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";

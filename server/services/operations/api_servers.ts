@@ -6,8 +6,8 @@ import {
   describeFindings,
   mayServeApi,
   servesApi,
-} from "../../../controllers/safety/health/checks.ts";
-import { createHealthGate } from "../../../controllers/safety/health/gate.ts";
+} from "../../../controllers/safety/evidence/checks.ts";
+import { createHealthGate } from "../../../controllers/safety/gate/gate.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

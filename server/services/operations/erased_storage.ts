@@ -6,7 +6,7 @@ import {
   installDiskRisks,
   OVERWRITE_POLICY,
 } from "../../../controllers/safety/risk/install_disk.ts";
-import { ACCEPTANCE, findRiskHold } from "../../../controllers/safety/risk/risk.ts";
+import { ACCEPTANCE, findRiskHold } from "../../../controllers/safety/risk_decision.ts";
 import { describePinnedVolumes } from "../../../controllers/shared/pinned_volumes.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";

@@ -2,8 +2,8 @@
 
 /** Runs the health gate for machine operations. @module */
 
-import { TOLERABLE_CHECKS } from "../../../controllers/safety/health/checks.ts";
-import type { HealthGate } from "../../../controllers/safety/health/gate.ts";
+import { TOLERABLE_CHECKS } from "../../../controllers/safety/evidence/checks.ts";
+import type { HealthGate } from "../../../controllers/safety/gate/gate.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";

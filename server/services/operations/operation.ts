@@ -14,7 +14,7 @@ import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
-import type { HealthPorts } from "../../../controllers/safety/health/gate.ts";
+import type { HealthPorts } from "../../../controllers/safety/gate/gate.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
@@ -23,7 +23,7 @@ import {
   clearRow,
   type GuardOf,
   type Operation as GuardedOperation,
-} from "../../../controllers/safety/disruption/guards.ts";
+} from "../../../controllers/safety/guards/guards.ts";
 import type { Configs } from "../../view/preview/configs.ts";
 import { createHash } from "node:crypto";
 

@@ -26,7 +26,7 @@ import { isLimited } from "../../../resources/cluster/disruption_budget.ts";
 import {
   type DisruptionPolicy,
   readDisruptionPolicy,
-} from "../../../controllers/safety/disruption/policy.ts";
+} from "../../../controllers/safety/guards/policy.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { readCordon } from "../../../controllers/safety/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";

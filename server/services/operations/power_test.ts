@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, rejects } from "node:assert/strict";
 import { systemClock } from "../../../lib/base/clock.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/evidence/testing.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";

@@ -8,13 +8,13 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { readDisruptionPolicy } from "../../../controllers/safety/disruption/policy.ts";
+import { readDisruptionPolicy } from "../../../controllers/safety/guards/policy.ts";
 import {
   type CONDITION_INPUTS,
   decideCondition,
   readConditionEvidence,
-} from "../../../controllers/safety/health/condition.ts";
-import type { HealthPorts } from "../../../controllers/safety/health/gate.ts";
+} from "../../../controllers/safety/evidence/condition.ts";
+import type { HealthPorts } from "../../../controllers/safety/gate/gate.ts";
 import type { ReaderOf } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {

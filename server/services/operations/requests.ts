@@ -34,7 +34,7 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";

@@ -6,7 +6,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
 import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
 import { fakeEtcd } from "../../../controllers/safety/etcd/testing.ts";
-import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/health/testing.ts";
+import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/evidence/testing.ts";
 import { systemClock as clock } from "../../../lib/base/clock.ts";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";

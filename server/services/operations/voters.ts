@@ -24,7 +24,7 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import type { Operation } from "./operation.ts";
-import { AWAY_MS } from "../../../controllers/safety/disruption/timers.ts";
+import { AWAY_MS } from "../../../controllers/safety/timers.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { findQuorumRisk } from "../../../controllers/safety/etcd/quorum.ts";
 

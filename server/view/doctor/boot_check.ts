@@ -14,7 +14,7 @@ import { findAppliedRisks } from "../../../controllers/safety/config_risk/machin
 import { summarizeRedacted } from "../../../controllers/safety/config_risk/summary.ts";
 import { keyOfValue } from "../../../controllers/safety/config_risk/values.ts";
 import { hasOwnVolumes } from "../../../controllers/safety/config_risk/volume_record.ts";
-import type { Risk } from "../../../controllers/safety/risk/risk.ts";
+import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";

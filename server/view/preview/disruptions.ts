@@ -10,14 +10,14 @@
 import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
-import { readObjectChecks } from "../../../controllers/safety/disruption/object_checks.ts";
+import { readObjectChecks } from "../../../controllers/safety/evidence/object_checks.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
-import { readDisruptionPolicy } from "../../../controllers/safety/disruption/policy.ts";
+import { readDisruptionPolicy } from "../../../controllers/safety/guards/policy.ts";
 import {
   HEALTH_CHECK_PRESETS,
   pathOfCheck,

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/safety/rollout/machine_set_slots.ts";
-import { hasCanary } from "../../../controllers/safety/rollout/parallelism.ts";
+import { limitOf } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
+import { hasCanary } from "../../../controllers/safety/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
@@ -30,7 +30,7 @@ import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictDurations } from "./duration.ts";
-import { waveChangeOf } from "../../../controllers/safety/rollout/wave_change.ts";
+import { waveChangeOf } from "../../../controllers/safety/scheduling/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
 import { predictSettingRisks } from "./settings.ts";

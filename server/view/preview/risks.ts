@@ -6,7 +6,7 @@ import {
   assessRisks,
   CLUSTER_ACCEPTANCE,
   type LocatedRisk,
-} from "../../../controllers/safety/risk/risk.ts";
+} from "../../../controllers/safety/risk_decision.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";

@@ -9,7 +9,7 @@
 
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
+import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   listResources,
@@ -29,12 +29,12 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
-import { hasWaves } from "../../../controllers/safety/rollout/parallelism.ts";
+import { hasWaves } from "../../../controllers/safety/scheduling/parallelism.ts";
 import {
   countWaves,
   type WaveChange,
   waveLimit,
-} from "../../../controllers/safety/rollout/waves.ts";
+} from "../../../controllers/safety/scheduling/waves.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 

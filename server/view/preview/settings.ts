@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Risk } from "../../../controllers/safety/risk/risk.ts";
+import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";

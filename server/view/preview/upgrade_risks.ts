@@ -28,7 +28,7 @@ import {
   imageRisksOf,
 } from "../../../controllers/safety/risk/image_change.ts";
 import { PENDING_DOWNGRADES } from "../../../controllers/safety/risk/pending_upgrades.ts";
-import type { Risk } from "../../../controllers/safety/risk/risk.ts";
+import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import { readInputs } from "../../../lib/cosi/inputs.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

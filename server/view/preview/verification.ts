@@ -3,8 +3,8 @@
 /** Announces how a rollout tests a change, and what it cannot test. @module */
 
 import { distinctMessages, listedNames } from "../../../lib/base/words.ts";
-import { isDispensable, probeKindsOf } from "../../../controllers/safety/verification/deferred.ts";
-import { isSkipped } from "../../../controllers/safety/verification/results.ts";
+import { isDispensable, probeKindsOf } from "../../../controllers/safety/probes/deferred.ts";
+import { isSkipped } from "../../../controllers/safety/probes/results.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";

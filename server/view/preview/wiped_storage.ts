@@ -2,7 +2,7 @@
 
 /** Names the PersistentVolumes and the data disks of the machines that a plan wipes. @module */
 
-import { isRequestFor } from "../../../controllers/safety/disruption/pending_operations.ts";
+import { isRequestFor } from "../../../controllers/safety/guards/pending_operations.ts";
 import { describePinnedVolumes } from "../../../controllers/shared/pinned_volumes.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";

@@ -8,8 +8,8 @@ import {
   digestOfGroup,
   failureOfGroup,
 } from "../../../controllers/kubernetes/manifests/group_progress.ts";
-import { awaitingGate } from "../../../controllers/safety/rollout/awaiting_gate.ts";
-import { machineLockOf } from "../../../controllers/safety/rollout/slot_state.ts";
+import { awaitingGate } from "../../../controllers/safety/guards/awaiting_gate.ts";
+import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
 import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";

@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import type { DrainPort } from "../../../controllers/safety/disruption/drain.ts";
-import type { EvidencePorts } from "../../../controllers/safety/health/evidence.ts";
+import type { EvidencePorts } from "../../../controllers/safety/evidence/evidence.ts";
 import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { readNode, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";

@@ -15,9 +15,9 @@ import { clusterMachineStatusController } from "../../../controllers/clusters/cl
 import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
-import { healthGateFailureController } from "../../../controllers/safety/incident/health_gate_failure.ts";
+import { healthGateFailureController } from "../../../controllers/safety/gate/health_gate_failure.ts";
 import { clusterRepairStatusController } from "../../../controllers/lifecycle/repair/cluster_repair_status.ts";
-import { machineSetSlotsController } from "../../../controllers/safety/rollout/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
 import { healthCheckController } from "../../../controllers/lifecycle/upgrade/health_check.ts";
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { talosUpgradeStatusController } from "../../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";

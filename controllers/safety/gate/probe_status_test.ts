@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match } from "node:assert/strict";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import {
+  ClusterProbeStatus,
+  ConfigVerification,
+} from "../../../resources/config/config_verification.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { OUTCOME_CHECKS } from "../evidence/checks.ts";
+import { untestedNetwork } from "../probes/network_tests.ts";
+import { planProbeStatus } from "./probe_status.ts";
+
+type Facts = Parameters<typeof planProbeStatus>[0];
+
+/** Returns a function that plans again, and lists the causes. */
+function follow(): (facts: Partial<Facts>) => string[] {
+  let current: Facts["current"];
+  const slots = [fakeResource(MachineSetSlots, "workers", {})];
+  return (facts) => {
+    const none = { changes: [], reboots: [], disruptions: [], gone: [] };
+    const plan = planProbeStatus({ ...none, slots, current, ...facts });
+    current = plan.kind === "write" ? fakeResource(ClusterProbeStatus, "c", plan.spec) : undefined;
+    return current?.spec.untested.map(({ machine, causes }) => `${machine}: ${causes}`) ?? [];
+  };
+}
+
+function slotOf(machine: string, checks: readonly string[] | undefined): Partial<Facts> {
+  const slot = { machine, ...checks && { baseline: { checks: [...checks] } } };
+  return { slots: [fakeResource(MachineSetSlots, "workers", { slots: [slot] })] };
+}
+
+Deno.test("a skipped outcome check is untested until that machine is checked, or leaves", () => {
+  const plan = follow();
+  const skipped = plan(slotOf("a", OUTCOME_CHECKS.filter((check) => check !== "pods")));
+  match(skipped.join(), /^a: the outcome checks pods: /);
+  deepStrictEqual([plan({}), plan(slotOf("b", OUTCOME_CHECKS))], [skipped, skipped]);
+  deepStrictEqual(plan(slotOf("a", OUTCOME_CHECKS)), []);
+  match(plan(slotOf("b", undefined)).join(), /^b: .* was not read/);
+  deepStrictEqual(plan({ gone: ["b"] }), []);
+  const labels = { [LABEL_MACHINE_SET]: "workers" };
+  const reboot = fakeResource(MachineDisruption, "a", { reboot: { ticket: "1" } }, { labels });
+  match(plan({ disruptions: [reboot] }).join(), /^a: .* was not read/);
+});
+
+Deno.test("untested probes outlast their change, and outcome checks that could run", () => {
+  const plan = follow();
+  const change = fakeResource(ConfigVerification, "a", { probes: [untestedNetwork("no CNI")] }, {
+    labels: { [LABEL_MACHINE_SET]: "workers" },
+  });
+  const expected = ["a: the pod network: no CNI"];
+  deepStrictEqual(plan({ changes: [change] }), expected);
+  deepStrictEqual(plan(slotOf("a", OUTCOME_CHECKS)), expected);
+});

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tells a controller whether it may change a machine now: the machine needs a rollout slot and no
+ * lock.
+ *
+ * The same controller returns the slot when the change is complete. One machine is never reconciled
+ * twice at once, so no call is made under a slot after it was returned.
+ *
+ * @module
+ */
+
+import type { Reason } from "../../../lib/base/reason.ts";
+import {
+  derived,
+  type Found,
+  type Input,
+  one,
+  parent,
+  partitioned,
+  quiet,
+} from "../../../lib/cosi/inputs.ts";
+import type { Metadata, SpecOf } from "../../../lib/cosi/resource.ts";
+import type { MachineSetSlotsSpec, MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { TOLERABLE_CHECKS } from "../evidence/checks.ts";
+import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+
+/** The operation that uses a slot; empty for a configuration change. Stored. */
+export type SlotPurpose = "" | "upgrade" | "repair";
+
+/** The rollout slot and the locks of one machine. */
+export interface SlotState {
+  /** The machine's own slot; absent if it has none or has returned it. */
+  readonly slot: MachineSlot | undefined;
+  /** The slot under which the machine was last changed, while the set's rollout is stopped. */
+  readonly stoppedSlot?: MachineSlot | undefined;
+  /** The other machines of the set that hold a slot. A change of them causes no reconcile. */
+  readonly others: readonly string[];
+  /** No other slot of the set is older than its own. */
+  readonly isOldest?: boolean;
+  /** Why waiting machines of the set get no slot; absent if they only wait for their turn. */
+  readonly blocker?: Reason | undefined;
+  /** The machine is a control plane of a cluster whose etcd is bootstrapped. */
+  readonly joinsEtcd: boolean;
+  /** Set if the cluster is locked. */
+  readonly clusterLock: Reason | undefined;
+  /** Set if the machine is locked, or is being removed. Rollouts continue without it. */
+  readonly machineLock: Reason | undefined;
+  readonly isLeaving?: boolean;
+  /** Set after a state restore, while even a machine that holds a slot must not be changed. */
+  readonly restoreHold?: Reason | undefined;
+}
+
+const LEAVING = EngineReason.NotApplicable("the machine is leaving its cluster");
+
+/** These reasons name the machine whose turn it is, so only the set reports them. */
+const OF_TURN: readonly string[] = [
+  RolloutReason.WaitingForRolloutSlot.code,
+  RolloutReason.WaitingForHealthBaseline.code,
+  RolloutReason.WaitingForHealthyMachine.code,
+];
+
+function blockerOf(spec: MachineSetSlotsSpec | undefined): Reason | undefined {
+  return spec?.reason && !OF_TURN.includes(spec.reasonCode)
+    ? storedReason(spec.reasonCode, spec.reason)
+    : undefined;
+}
+
+/** The slots of a machine's set. A slot that passes on wakes only its old and its new holder. */
+export const SET_SLOTS = partitioned(MachineSetSlots, LABEL_MACHINE_SET, (spec) => ({
+  shared: blockerOf(spec)?.message,
+  own: [
+    ...spec?.slots.map(({ machine, number }) => [machine, number] as const) ?? [],
+    ...spec?.reboots.map((machine) => [machine, "reboot"] as const) ?? [],
+  ],
+}));
+
+/** The input for the lock of a machine's cluster. */
+export const CLUSTER_LOCK = derived(
+  { cluster: parent(Cluster, LABEL_CLUSTER) },
+  ({ cluster }) => clusterLockOf(cluster?.metadata),
+);
+
+/** The input for a ClusterMachine's configuration changes. */
+export const SLOT_STATE = slotStateOf(ClusterMachineConfigStatus, "");
+
+type SlotUser = typeof ClusterMachineConfigStatus | typeof MachineUpgrade;
+
+/** The fields through which an operation requests and returns its slot. */
+export type SlotFields = Pick<SpecOf<SlotUser>, "slotRequest" | "returnedSlot" | "gate">;
+
+/** The input for one purpose, whose slots are requested and returned in `statusType`. */
+export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurpose) {
+  return derived({
+    cluster: parent(Cluster, LABEL_CLUSTER),
+    ofSet: SET_SLOTS,
+    node: one(MachineSetNode),
+    status: one(statusType) as Input<T, Found<SlotUser>>,
+    bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
+    restore: parent(RestoreCheck, LABEL_CLUSTER),
+    maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  }, (facts, { metadata: { id, labels } }): SlotState => {
+    const { cluster, ofSet, node, status, bootstrap, restore, maintenance } = facts;
+    const returned = status?.spec.returnedSlot;
+    const { slots = [], changed = [], reasonCode = "" } = ofSet?.spec ?? {};
+    const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+    const slot = slots.find((each) =>
+      each.machine === id && each.purpose === purpose && each.number !== returned
+    );
+    const last = reasonCode === RolloutReason.RolloutStopped.code
+      ? changed.findLast(({ machine }) => machine === id)
+      : undefined;
+    const isLeaving = hasRemovalStarted(node?.metadata);
+    return {
+      ...last && { stoppedSlot: { ...last, tolerated: toleratedOf(last) } },
+      joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
+      slot: slot && { ...slot, tolerated: toleratedOf(slot) },
+      others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
+      ...slot?.wave && { isOldest: slot === slots[0] },
+      blocker: blockerOf(ofSet?.spec),
+      clusterLock: clusterLockOf(cluster?.metadata),
+      machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
+      ...isLeaving && { isLeaving },
+      restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
+    };
+  });
+}
+
+/**
+ * The checks that a slot tolerates. For an unready machine without a baseline, these are all
+ * checks.
+ */
+export function toleratedOf({ wasWell, tolerated }: MachineSlot): string[] {
+  return wasWell || tolerated.length > 0 ? tolerated : [...TOLERABLE_CHECKS];
+}
+
+/** The reason for a locked cluster; absent if the cluster is not locked. */
+export function clusterLockOf(cluster: Metadata | undefined): Reason | undefined {
+  return hasAnnotation(cluster, ANNOTATION_CLUSTER_LOCKED)
+    ? RolloutReason.ClusterLocked()
+    : undefined;
+}
+
+/** The reason for a locked machine; absent if the machine is not locked. */
+export function machineLockOf(node: Metadata | undefined): Reason | undefined {
+  return hasAnnotation(node, ANNOTATION_MACHINE_LOCKED) ? RolloutReason.MachineLocked() : undefined;
+}
+
+function hasAnnotation(metadata: Metadata | undefined, annotation: string): boolean {
+  return metadata !== undefined && Object.hasOwn(metadata.annotations, annotation);
+}
+
+/** Whether the machine or its cluster is locked. */
+export function isLocked({ clusterLock, machineLock }: SlotState): boolean {
+  return clusterLock !== undefined || machineLock !== undefined;
+}
+
+/** A machine that could not use a slot requests none, so that it delays no other machine. */
+export function mayRequestSlot(slotState: SlotState): boolean {
+  return !isLocked(slotState) && slotState.restoreHold === undefined;
+}
+
+/** Why a running machine must not be changed now; absent if it holds a slot and is not locked. */
+export function findChangeBlocker(slotState: SlotState): Reason | undefined {
+  const lock = slotState.clusterLock ?? slotState.machineLock ?? slotState.restoreHold;
+  if (lock !== undefined) return lock;
+  if (slotState.slot !== undefined) return undefined;
+  return slotState.blocker ?? RolloutReason.WaitingForRolloutSlot();
+}
