@@ -28,7 +28,7 @@ import {
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { keyOf, openChanges, overlaps, targetOf } from "../probes/deferred.ts";
 import { isUntested } from "../probes/results.ts";
-import { Rank } from "./verification_plan.ts";
+import { Rank } from "./verification_facts.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
 type Entry = Pick<Canary, "machine" | "changes"> & { readonly regression?: string };

@@ -12,7 +12,7 @@ import {
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { planCanaries } from "./cluster_canaries.ts";
-import { Rank } from "./verification_plan.ts";
+import { Rank } from "./verification_facts.ts";
 
 const CHANGE = { id: "a", before: "1", after: "2" };
 const PASSED = { phase: Phase.PASSED, slot: {} };

@@ -70,11 +70,8 @@ import {
   type ProbeSubject,
   SUBJECT_SOURCES,
 } from "../probes/subject.ts";
-import {
-  planVerification,
-  type VerificationAction,
-  type VerificationFacts,
-} from "./verification_plan.ts";
+import type { VerificationAction, VerificationFacts } from "./verification_facts.ts";
+import { planVerification } from "./verification_plan.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };

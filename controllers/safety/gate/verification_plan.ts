@@ -10,99 +10,30 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Plan, Write } from "../../../lib/cosi/plan.ts";
-import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
+import { TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   ConfigVerificationSpecSchema,
   type DeferredChange,
   DeferredChangeSchema,
-  type Probe,
-  Probe_Result as Result,
 } from "../../../proto/gen/batuta/verification_pb.ts";
-import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type {
-  ClusterCanaries,
-  ConfigVerification,
-} from "../../../resources/config/config_verification.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
-import { needsCanaryReboot, type SettingChange } from "../../../talos/config/effects/settings.ts";
-import type { ProbeKind } from "../../../lib/lang/probe_kinds.ts";
+import { hashOf } from "../probes/deferred.ts";
+import { reopen } from "../probes/results.ts";
+import { type Progress, progressOf } from "./progress.ts";
 import { isTalosReady } from "./return_plan.ts";
-import { HEALTH_POLL_MS } from "./gate.ts";
-import type { Verdict } from "./stabilization.ts";
-import type { SlotState } from "../guards/slot_state.ts";
-import type { LiveStatus } from "../../shared/live_status.ts";
-import { hashOf, keyOf, openChanges, overlaps, probeKindsOf } from "../probes/deferred.ts";
-import { type Progress, progressOf, type VerificationInputs } from "./progress.ts";
+import { verify, watch } from "./verification_after.ts";
+import { isTestedByReboot, kindsOf, prepare } from "./verification_before.ts";
 import {
-  describeFailure,
-  describeOpen,
-  isOpen,
-  isSkipped,
-  lacksBaseline,
-  reopen,
-  withoutSkipped,
-} from "../probes/results.ts";
-import { IS_DUE, nextRunMs, PROBE_POLL_MS, type ProbeAction } from "../probes/runner.ts";
-
-type Spec = SpecOf<typeof ConfigVerification>;
-type Member = Resource<typeof ClusterMachine>;
-type VerificationPlan = Plan<typeof ConfigVerification, VerificationAction>;
-
-/** The inputs of the plan of a machine that has something to verify. */
-export interface VerificationFacts extends VerificationInputs {
-  readonly canaries: Resource<typeof ClusterCanaries> | undefined;
-  readonly maintenance: Resource<typeof ClusterMaintenance> | undefined;
-  readonly slotState: SlotState;
-  readonly live: LiveStatus | undefined;
-  readonly boot: string;
-  readonly talosVersion: string;
-  /** Whether the server is configured to reboot canaries. */
-  readonly hasCanaryReboots: boolean;
-  /** Whether the cluster keeps its Kubernetes API while this machine reboots. */
-  readonly isDispensable?: boolean;
-  /** The machine is broken, or its last change has failed on it, so this change may be its fix. */
-  readonly needsFix?: boolean;
-  /** A risk or Talos itself keeps the configuration from this machine. */
-  readonly isRefused?: boolean;
-  /** The result of the health checks, once the machine has the configuration. */
-  readonly verdict?: Verdict | undefined;
-  /** The kubelet is healthy and reaches the API, although the verdict may not have passed. */
-  readonly hasKubelet?: boolean;
-  /** The health checks that a canary fails after it has passed. */
-  readonly regression?: { readonly text: string; readonly isSettled: boolean } | undefined;
-  /** The hash of the configuration with which the machine has failed the health gate. */
-  readonly failedSha256?: string | undefined;
-  readonly isFirstOfSet?: boolean;
-  readonly isKubernetesUpgrading?: boolean;
-  readonly nowMs: number;
-}
-
-/** Lists the probes of some kinds, runs probes, or deletes their pods and Services. */
-export type VerificationAction =
-  | {
-    readonly kind: "list";
-    readonly kinds: readonly ProbeKind[];
-    readonly probes: readonly Probe[];
-    readonly baseline: Result;
-  }
-  | ProbeAction
-  | { readonly kind: "cleanUp" };
-
-/** The ranks of machines as a canary, above those of machines that have no slot. */
-export const Rank = {
-  MayChangeNow: 9,
-  BestWithoutSlot: 16,
-  HoldsSlot: 17,
-  FailsWithSlot: 18,
-} as const;
-
-/** The interval at which a machine is checked that waits for another, or has failed, in ms. */
-const SLOW_POLL_MS = 5_000;
+  isCanary,
+  type Member,
+  Rank,
+  SLOW_POLL_MS,
+  type VerificationFacts,
+  type VerificationPlan,
+  write,
+} from "./verification_facts.ts";
 
 /** Plans the ConfigVerification of a machine. Probe pods never outlive the need for them. */
 export function planVerification(machine: Member, facts: VerificationFacts): VerificationPlan {
@@ -163,10 +94,6 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
   });
 }
 
-function isCanary({ metadata: { id } }: Member, { canaries }: VerificationFacts): boolean {
-  return canaries?.spec.canaries.some(({ machine }) => machine === id) === true;
-}
-
 /** A user may lock a broken machine before the health gate has declared its failure. */
 function hasFailedWith({ sha256, isApplied }: Progress, facts: VerificationFacts): boolean {
   const { trial, applyingSha256 } = facts.applied?.spec ?? {};
@@ -196,16 +123,6 @@ function mergeChanges(
   ];
 }
 
-function isTestedByReboot(change: SettingChange, facts: VerificationFacts): boolean {
-  return facts.hasCanaryReboots && needsCanaryReboot(change, facts.talosVersion);
-}
-
-function kindsOf(changes: readonly SettingChange[], facts: VerificationFacts): ProbeKind[] {
-  return probeKindsOf(changes).filter((kind) =>
-    !isSkipped(kind, facts.maintenance?.spec.skippedProbes)
-  );
-}
-
 /** In order of weight: it may change now, it is a worker, its set has a free slot, it is ready. */
 function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts): number {
   const { slotState: { slot, others, machineLock }, live, maintenance, nowMs } = facts;
@@ -219,179 +136,4 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
     isTalosReady(live),
   ];
   return 1 + merits.reduce((sum, merit) => 2 * sum + Number(merit), 0);
-}
-
-/** The steps before the configuration is applied. */
-function prepare(
-  machine: Member,
-  spec: Spec,
-  facts: VerificationFacts,
-  { deferred, isListed }: {
-    readonly deferred: readonly SettingChange[];
-    readonly isListed: boolean;
-  },
-): VerificationPlan {
-  const { id, labels } = machine.metadata;
-  const { canaries = [], passed = [] } = facts.canaries?.spec ?? {};
-  const own = canaries.find((each) => each.machine === id)?.changes ?? [];
-  const untested = openChanges(spec).filter((change) =>
-    !change.isOrdered && !passed.includes(keyOf(change))
-  );
-  const isReady = isListed && spec.phase === Phase.VERIFYING;
-  const wait = !isReady && !facts.needsFix &&
-    findCanaryWait(machine, spec, untested.map(keyOf).filter((key) => !own.includes(key)), facts);
-  if (wait) {
-    const waiting = write(machine, { ...spec, ...wait, phase: Phase.WAITING_FOR_CANARY });
-    return { ...waiting, retryAfterMs: SLOW_POLL_MS };
-  }
-  if (facts.slotState.slot === undefined) {
-    const waiting = write(machine, { ...spec, phase: Phase.WAITING_FOR_SLOT });
-    if (untested.length > 0 || facts.needsFix) return { ...waiting, retryAfterMs: SLOW_POLL_MS };
-    // A maintenance window changes the rank without a watch event.
-    return facts.maintenance?.spec.windows.length ? { ...waiting, retryAfterMs: 60_000 } : waiting;
-  }
-  if (!isListed) {
-    // After the first of their set, workers need only the lookups that try mode waits for.
-    const isFollower = untested.length === 0 && !facts.isFirstOfSet &&
-      !(LABEL_CONTROL_PLANE_ROLE in labels);
-    const kinds = kindsOf(deferred, facts).filter((kind) =>
-      (!isFollower || kind === "dns") &&
-      !spec.probes.some((probe) => (probe.test ? "network" : probe.kind) === kind)
-    );
-    const baseline = facts.needsFix ? Result.UNKNOWN : Result.PENDING;
-    const hasObjects = spec.hasObjects || kinds.some((kind) => kind !== "dns" && kind !== "time");
-    if (kinds.length > 0) {
-      return {
-        ...write(machine, { ...spec, phase: Phase.BASELINE, hasObjects, reason: "" }),
-        action: { kind: "list", kinds, probes: spec.probes, baseline },
-        retryAfterMs: 0,
-      };
-    }
-  }
-  if (spec.probes.some(lacksBaseline)) {
-    const action = { kind: "baseline", probes: spec.probes, run: spec.configSha256 } as const;
-    return {
-      ...write(machine, { ...spec, phase: Phase.BASELINE }),
-      action,
-      retryAfterMs: PROBE_POLL_MS,
-    };
-  }
-  // A broken canary has not waited until it was also selected for its new changes.
-  const isOwn = (change: DeferredChange) =>
-    own.includes(keyOf(change)) || facts.needsFix === true && own.length > 0;
-  // A canary that has booted with a setting must also boot with its correction.
-  const reboots = isReady ? spec.reboots : facts.isDispensable === true &&
-    deferred.some((change) =>
-      isTestedByReboot(change, facts) &&
-      (spec.bootToEnd !== "" ||
-        untested.some((each) => each.id === change.id && isOwn(each)))
-    );
-  const bootToEnd = reboots ? facts.boot : spec.bootToEnd;
-  return write(machine, { ...spec, phase: Phase.VERIFYING, reboots, bootToEnd });
-}
-
-/** The machine to wait for, and its failure if it has one. `untested` lacks the own entry. */
-function findCanaryWait(
-  { metadata: { id, labels } }: Member,
-  spec: Spec,
-  untested: readonly string[],
-  facts: VerificationFacts,
-): Pick<Spec, "canary" | "reason"> | undefined {
-  const { canaries = [], failed = [] } = facts.canaries?.spec ?? {};
-  const keys = openChanges(spec).map(keyOf);
-  const failures = failed.filter(({ machine, changes }) =>
-    machine !== id && overlaps(changes, keys)
-  );
-  const canary = canaries.find(({ machine, changes }) =>
-    machine !== id && overlaps(changes, untested)
-  );
-  // A canary in the health gate reports its failure itself.
-  if (
-    canary !== undefined &&
-    failures.every((each) => each.machine === canary.machine || !each.regression)
-  ) {
-    return { canary: canary.machine, reason: "" };
-  }
-  const broken = failures.find(({ regression }) => regression !== "");
-  if (broken !== undefined) return { canary: broken.machine, reason: broken.regression };
-  if (untested.length === 0) return undefined;
-  const [earlier] = LABEL_CONTROL_PLANE_ROLE in labels ? failures : [];
-  return earlier === undefined ? { canary: "", reason: "" } : {
-    canary: earlier.machine,
-    reason: "a control plane gets it only after another machine has passed",
-  };
-}
-
-/** The steps after the configuration is applied. The health checks show that Talos has acted on it. */
-function verify(
-  machine: Member,
-  before: Spec,
-  facts: VerificationFacts,
-): VerificationPlan {
-  const { boot, verdict, live, applied } = facts;
-  const probes = withoutSkipped(before.probes, facts.maintenance?.spec.skippedProbes).filter((
-    probe,
-  ) => !lacksBaseline(probe));
-  const failure = describeFailure(probes);
-  const regression = live === undefined || facts.slotState.machineLock ? "" : failure;
-  const hasFailed = before.hasFailed || failure !== "";
-  const spec = { ...before, phase: Phase.VERIFYING, probes, regression, hasFailed };
-  const pending = (reason: string, retryAfterMs = HEALTH_POLL_MS) => ({
-    ...write(machine, { ...spec, reason }),
-    retryAfterMs,
-  });
-  const slot = isCanary(machine, facts) ? facts.slotState.slot : undefined;
-  const passed = write(machine, {
-    ...spec,
-    phase: Phase.PASSED,
-    reason: "",
-    hasFailed: false,
-    slot,
-  });
-  if (probes.length === 0 && spec.bootToEnd === "" && !isCanary(machine, facts)) return passed;
-  if (live === undefined) return pending("the Talos API is unreachable", SLOW_POLL_MS);
-  // After a restore, the machine may run another configuration than its status says.
-  const { restoreHold } = facts.slotState;
-  if (restoreHold !== undefined) return pending(restoreHold.message, SLOW_POLL_MS);
-  if (spec.bootToEnd === boot || applied?.spec.preRebootBootId === boot) {
-    return pending("the machine has not rebooted yet");
-  }
-  const run = `${spec.configSha256} ${boot}`;
-  if (!verdict?.isPassed) {
-    // System pods that cannot start look like slow ones. A container without a download tells them apart.
-    const isStuck = verdict?.isOverdue && facts.hasKubelet && probes.some(IS_DUE.early);
-    return {
-      ...pending(verdict?.reason ?? "the machine has not been checked yet"),
-      ...isStuck && { action: { kind: "early", probes, run } },
-    };
-  }
-  if (!probes.some(isOpen)) return passed;
-  return {
-    ...pending(describeOpen(probes), nextRunMs(probes)),
-    action: { kind: "result", probes, run },
-  };
-}
-
-/** Checks a canary that has passed, while other machines still wait for its changes. */
-function watch(machine: Member, spec: Spec, facts: VerificationFacts): VerificationPlan {
-  const { live, slotState, regression: found, maintenance, boot } = facts;
-  if (live === undefined || slotState.machineLock !== undefined) return write(machine, spec);
-  const probes = withoutSkipped(spec.probes, maintenance?.spec.skippedProbes);
-  const failure = describeFailure(probes);
-  const regression = failure || (found?.text ?? "");
-  return {
-    ...write(machine, {
-      ...spec,
-      probes,
-      regression,
-      hasFailed: failure !== "" || found?.isSettled === true,
-    }),
-    ...found === undefined &&
-      { action: { kind: "watch", probes, run: `${spec.configSha256} ${boot}` } },
-    retryAfterMs: found === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
-  };
-}
-
-function write({ metadata }: Member, spec: Spec): Write<typeof ConfigVerification, never> {
-  return { kind: "write", labels: metadata.labels, spec };
 }

@@ -24,7 +24,8 @@ import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { redactedText } from "../../config/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import { keyOf, openChanges } from "../probes/deferred.ts";
-import { planVerification, Rank, type VerificationFacts } from "./verification_plan.ts";
+import { Rank, type VerificationFacts } from "./verification_facts.ts";
+import { planVerification } from "./verification_plan.ts";
 
 const BASE =
   'version: v1alpha1\nmachine: {type: worker}\ncluster: {controlPlane: {endpoint: "https://a.example"}}\n';
