@@ -172,6 +172,8 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "resources/",
       "proto/gen/",
       "adapters/kubernetes/objects.ts",
+      "adapters/kubernetes/placement.ts",
+      "adapters/kubernetes/placement_objects.ts",
       "talos/disk_content.ts",
       "talos/config/",
     ],

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Extracts the scheduling constraints of pods, and the capacity of nodes. @module */
+
+import {
+  affinityTermsOf,
+  asText,
+  asTree,
+  asTrees,
+  isProbePod,
+  type KubernetesNode,
+  type KubernetesPod,
+  readNode,
+  readPod,
+  type Tree,
+  valueAt,
+} from "./objects.ts";
+
+/** Amounts by resource name, in thousandths of the resource's unit. */
+export type Amounts = Readonly<Record<string, number>>;
+
+/** A node's taint. */
+export type Taint = Readonly<Record<"key" | "value" | "effect", string>>;
+
+/** A node, as the scheduler sees it. */
+export interface PlacementNode extends KubernetesNode {
+  /** Without the taints that follow from a cordon or a condition, which pass. */
+  readonly taints: readonly Taint[];
+  readonly capacity: Amounts;
+  /** Empty if the node has reported none. */
+  readonly allocatable: Amounts;
+}
+
+/** A pod, as the scheduler sees it. */
+export interface PlacementPod extends KubernetesPod {
+  /** `KIND NAMESPACE/NAME` of the Deployment or other controller, or else of the pod. */
+  readonly workload: string;
+  /** A node must match one node selector term of each list. */
+  readonly selectors: readonly (readonly Tree[])[];
+  /** The same, for the node affinity of its PersistentVolumes. */
+  readonly volumes: readonly (readonly Tree[])[];
+  readonly tolerations: readonly Tree[];
+  /** Includes one of the resource `pods`. */
+  readonly requests: Amounts;
+  readonly hostPorts: readonly Readonly<Record<"address" | "port", string>>[];
+  /** The label selectors of the pods of its namespace with which it shares no node. */
+  readonly avoids: readonly Tree[];
+  /** It has a constraint that is not evaluated, such as pod affinity or another scheduler. */
+  readonly hasUnknownConstraints: boolean;
+}
+
+/** The nodes of a cluster, and the pods that occupy or await one. */
+export interface Placement {
+  readonly nodes: readonly PlacementNode[];
+  readonly pods: readonly PlacementPod[];
+}
+
+const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
+const PASSING_TAINT =
+  /^node\.(?:kubernetes\.io\/(?:not-ready|unreachable|unschedulable|network-unavailable|\w+-pressure)|cloudprovider\.kubernetes\.io\/\w+|cilium\.io\/agent-not-ready)$/;
+
+/** Reads a cluster's placement. `list` returns the objects of a collection. */
+export async function readPlacement(
+  list: (path: string) => Promise<readonly Tree[]>,
+): Promise<Placement> {
+  const nodes = (await list("/api/v1/nodes")).map(readPlacementNode);
+  const pods = (await list("/api/v1/pods")).map(readPlacementPod).filter(occupiesNode);
+  if (pods.every(({ claims }) => claims.length === 0)) return { nodes, pods };
+  const volumes = new Map((await list("/api/v1/persistentvolumes")).map((volume) => {
+    const { namespace, name } = asTree(valueAt(volume, "spec", "claimRef"));
+    const isReleased = valueAt(volume, "status", "phase") === "Released";
+    return [isReleased ? "" : `${namespace}/${name}`, affinityTermsOf(volume)];
+  }));
+  return {
+    nodes,
+    pods: pods.map((pod) => ({
+      ...pod,
+      volumes: pod.claims.map((claim) => volumes.get(`${pod.namespace}/${claim}`) ?? [])
+        .filter(({ length }) => length > 0),
+    })),
+  };
+}
+
+/** Whether a pod's requests count for longer than a moment. */
+export function occupiesNode(pod: KubernetesPod): boolean {
+  return pod.phase !== "Succeeded" && pod.phase !== "Failed" && !pod.isTerminating &&
+    !isProbePod(pod);
+}
+
+/** Reads a node. */
+export function readPlacementNode(object: Tree): PlacementNode {
+  return {
+    ...readNode(object),
+    taints: asTrees(valueAt(object, "spec", "taints"))
+      .map((each) => ({
+        key: asText(each.key),
+        value: asText(each.value),
+        effect: asText(each.effect),
+      }))
+      .filter(({ key }) => !PASSING_TAINT.test(key)),
+    capacity: readAmounts(valueAt(object, "status", "capacity")),
+    allocatable: readAmounts(valueAt(object, "status", "allocatable")),
+  };
+}
+
+/** Reads a pod, without its volumes. */
+export function readPlacementPod(object: Tree): PlacementPod {
+  const pod = readPod(object);
+  const spec = asTree(object.spec);
+  const { nodeAffinity, podAffinity, podAntiAffinity } = asTree(spec.affinity);
+  const terms = asTrees(valueAt(nodeAffinity, REQUIRED, "nodeSelectorTerms"));
+  const { known = [], unknown = [] } = Object.groupBy(
+    asTrees(valueAt(podAntiAffinity, REQUIRED)),
+    ({ topologyKey, labelSelector, namespaces, namespaceSelector }) =>
+      topologyKey === "kubernetes.io/hostname" && labelSelector && !namespaces && !namespaceSelector
+        ? "known"
+        : "unknown",
+  );
+  return {
+    ...pod,
+    workload: workloadOf(object, pod),
+    selectors: [[{ matchLabels: spec.nodeSelector }], ...terms.length > 0 ? [terms] : []],
+    volumes: [],
+    tolerations: asTrees(spec.tolerations),
+    requests: { ...requestsOf(spec), pods: 1_000 },
+    hostPorts: asTrees(spec.containers).flatMap(({ ports }) => asTrees(ports))
+      .filter(({ hostPort }) => hostPort)
+      .map(({ hostIP, hostPort, protocol }) => ({
+        address: asText(hostIP).replace(/^0\.0\.0\.0$/, ""),
+        port: `${hostPort}/${protocol ?? "TCP"}`,
+      })),
+    avoids: known.map(({ labelSelector }) => asTree(labelSelector)),
+    hasUnknownConstraints: unknown.length > 0 ||
+      asTrees(valueAt(podAffinity, REQUIRED)).length > 0 ||
+      asTrees(spec.resourceClaims).length > 0 ||
+      asTrees(spec.topologySpreadConstraints)
+        .some(({ whenUnsatisfiable }) => whenUnsatisfiable === "DoNotSchedule") ||
+      (spec.schedulerName ?? "default-scheduler") !== "default-scheduler",
+  };
+}
+
+/** A Deployment names each ReplicaSet after itself and the hash of the pod template. */
+function workloadOf(object: Tree, { namespace, name, labels, isStatic }: KubernetesPod): string {
+  const owner = asTrees(valueAt(object, "metadata", "ownerReferences"))
+    .find(({ controller }) => controller === true);
+  if (owner === undefined || isStatic) return `Pod ${namespace}/${name}`;
+  const [id, suffix] = [`${namespace}/${asText(owner.name)}`, `-${labels["pod-template-hash"]}`];
+  return owner.kind === "ReplicaSet" && id.endsWith(suffix)
+    ? `Deployment ${id.slice(0, -suffix.length)}`
+    : `${asText(owner.kind)} ${id}`;
+}
+
+/** Init containers run one after another, beside the sidecars that have started before them. */
+function requestsOf(spec: Tree): Amounts {
+  const own = (each: Tree): Amounts => readAmounts(valueAt(each, "resources", "requests"));
+  let sidecars: Amounts = {};
+  let peak: Amounts = {};
+  for (const container of asTrees(spec.initContainers)) {
+    const running = sumOf([sidecars, own(container)]);
+    if (container.restartPolicy === "Always") sidecars = running;
+    peak = combine([peak, running], Math.max);
+  }
+  const steady = sumOf([sidecars, ...asTrees(spec.containers).map(own)]);
+  const requests = { ...combine([peak, steady], Math.max), ...own(spec) };
+  return sumOf([requests, readAmounts(spec.overhead)]);
+}
+
+/** The sum of each resource. */
+export function sumOf(amounts: readonly Amounts[]): Amounts {
+  return combine(amounts, (left, right) => left + right);
+}
+
+function combine(
+  amounts: readonly Amounts[],
+  merge: (left: number, right: number) => number,
+): Amounts {
+  const result = new Map<string, number>();
+  for (const [name, amount] of amounts.flatMap((each) => Object.entries(each))) {
+    result.set(name, merge(result.get(name) ?? 0, amount));
+  }
+  return Object.fromEntries(result);
+}
+
+/** Reads a map of quantities, and leaves out invalid ones. */
+export function readAmounts(quantities: unknown): Amounts {
+  return Object.fromEntries(
+    Object.entries(asTree(quantities)).flatMap(([name, quantity]) => {
+      const amount = amountOf(quantity);
+      return amount === undefined ? [] : [[name, amount]];
+    }),
+  );
+}
+
+/** A quantity such as `500m`, `2Gi` or `1e3`, in thousandths. */
+export function amountOf(quantity: unknown): number | undefined {
+  const [, digits, decimal, binary] =
+    /^\+?((?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?)(?:([numkMGTPE])|([KMGTPE])i)?$/
+      .exec(String(quantity)) ?? [];
+  if (digits === undefined) return undefined;
+  const factor = binary === undefined
+    ? 1000 ** ("num kMGTPE".indexOf(decimal ?? " ") - 3)
+    : 1024 ** " KMGTPE".indexOf(binary);
+  return Math.round(Number(digits) * factor * 1_000);
+}
