@@ -11,9 +11,14 @@ import {
   draftOf,
   listResources,
   peekResource,
+  removeResource,
   type StateView,
 } from "../../../lib/cosi/typed.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { withEtcdMutex } from "../../safety/etcd/mutex.ts";
 import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
@@ -49,6 +54,13 @@ export function createNodePort(state: State & StateView): NodePort {
   const edit = async (read: Node, change: NodeMarks): Promise<void> => {
     const node = peekResource(state, MachineSetNode, read.metadata.id);
     if (node === undefined || !isDeepStrictEqual(contentOf(node), contentOf(read))) return;
+    const { id, phase } = node.metadata;
+    const isReleased = () => peekResource(state, NodeForceDestroyRequest, id) !== undefined;
+    // An early release is for its writer's own deletion, and must not force one by the server.
+    if (phase === "running" && change.phase === "tearingDown" && isReleased()) {
+      await removeResource(state, NodeForceDestroyRequest, id);
+      return isReleased() ? undefined : await edit(read, change);
+    }
     const metadata = {
       ...node.metadata,
       ...contentOf({ metadata: { ...node.metadata, ...change } }),

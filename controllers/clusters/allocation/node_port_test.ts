@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects, strictEqual } from "node:assert/strict";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, putResource } from "../../../lib/cosi/typed.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { createNodePort } from "./node_port.ts";
 import { fakeSet, fakeState } from "./testing.ts";
@@ -28,4 +33,24 @@ Deno.test("a node port writes nothing on the basis of an outdated size or node",
   strictEqual(shown(), "a tearingDown,b running");
   await state.close();
   await rejects(port.write(set, nodes(), [{ id: "c" }]), /closed/);
+});
+
+Deno.test("a removal that the server starts is not forced by an earlier release", async () => {
+  const { state, put } = fakeState();
+  const labels = { [LABEL_MACHINE_SET]: "workers" };
+  const set = put(MachineSet, "workers", fakeSet(1).spec);
+  for (const id of ["replaced", "staying", "removed"]) {
+    put(MachineSetNode, id, {}, { labels });
+    put(NodeForceDestroyRequest, id, {});
+  }
+  await state.teardown(refOf(MachineSetNode, "removed"));
+  await createNodePort(state).write(set, listResources(state, MachineSetNode, labels), [
+    { id: "replaced", phase: "tearingDown" },
+    { id: "staying", annotations: { new: "" } },
+    { id: "removed", phase: "tearingDown", annotations: { new: "" } },
+  ]);
+  strictEqual(state.peek(refOf(MachineSetNode, "replaced"))?.metadata.phase, "tearingDown");
+  const released = state.snapshot(NodeForceDestroyRequest).map(({ metadata }) => metadata.id);
+  strictEqual(released.sort().join(), "removed,staying");
+  await state.close();
 });
