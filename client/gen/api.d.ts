@@ -831,7 +831,7 @@ export interface Schemas {
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
   "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string };
-  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string> };
+  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
@@ -864,7 +864,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
@@ -1066,7 +1066,7 @@ export interface Schemas {
   "specs.BMCConfigSpec": { config?: Schemas["specs.InfraMachineBMCConfigSpec"] };
   "specs.CertRefreshTickSpec": Record<string, never>;
   "specs.ClusterBootstrapStatusSpec": { bootstrapped: boolean; etcdMachines: string[] };
-  "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string };
+  "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string; bootsWithoutServer: boolean };
   "specs.ClusterDiagnosticsSpec": { nodes: Schemas["specs.ClusterDiagnosticsSpec.Node"][] };
   "specs.ClusterDiagnosticsSpec.Node": { id: string; numDiagnostics: number };
   "specs.ClusterEndpointSpec": { managementAddresses: string[] };

@@ -4,7 +4,8 @@
  * Pins the version contract of a cluster to the Talos version that it was created with.
  *
  * Another contract would change generated defaults, and with them reboot running machines, so it
- * changes only on request. The image sources are pinned for the same reason.
+ * changes only on request. The image sources, and whether the cluster boots without the server, are
+ * pinned for the same reason.
  *
  * @module
  */
@@ -26,6 +27,7 @@ import {
 import { decideSources, formatSources } from "../../resources/cluster/image_sources.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { RiskPolicy } from "../../resources/risk/risk.ts";
 import { pinSiteRevision, Site } from "../../resources/site/site.ts";
 import { FeaturesConfig } from "../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
@@ -38,6 +40,7 @@ const INPUTS = {
   current: one(ClusterConfigVersion),
   /** Written before the controllers start. */
   features: quiet(first(every(FeaturesConfig))),
+  policy: quiet(first(every(RiskPolicy))),
   site: quiet(first(every(Site))),
   /** Written before the Cluster. */
   move: quiet(one(ClusterMove)),
@@ -64,13 +67,18 @@ export function clusterConfigVersionController(): Controller {
 /** Derives the version contract once, and keeps the stored contract until a user asks for another. */
 export function planClusterConfigVersion(
   cluster: Resource<typeof Cluster>,
-  { offered, current, features, site, move, machinesLeft }: ConfigVersionFacts,
+  { offered, current, features, policy, site, move, machinesLeft }: ConfigVersionFacts,
 ): Plan<typeof ClusterConfigVersion> {
   const release = planRelease(cluster, machinesLeft);
   if (release !== undefined) return release;
   if (move?.spec.pinned !== undefined) {
     const { contract, initialContract, allowsEmbeddedDiscovery, annotations } = move.spec.pinned;
-    const spec = { version: contract, initialVersion: initialContract, allowsEmbeddedDiscovery };
+    const spec = {
+      version: contract,
+      initialVersion: initialContract,
+      allowsEmbeddedDiscovery,
+      bootsWithoutServer: move.spec.pinned.bootsWithoutServer,
+    };
     return { kind: "write", annotations, spec };
   }
   const sources = decideSources(cluster, current, features);
@@ -78,11 +86,17 @@ export function planClusterConfigVersion(
     ...sources && { [ANNOTATION_IMAGE_SOURCES]: formatSources(sources) },
     ...pinSiteRevision(cluster, current, site),
   };
-  const spec = { allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, features) };
+  const { metadata } = cluster;
+  const spec = {
+    allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, features),
+    // An import must generate the configurations that the machines run.
+    bootsWithoutServer: !isImporting(metadata) &&
+      (settingsOf(metadata).bootWithoutServer ?? current?.spec.bootsWithoutServer ??
+        policy?.spec.bootWithoutServer === true),
+  };
   const pin = (version: string, initialVersion = "") =>
     ({ kind: "write", annotations, spec: { ...spec, version, initialVersion } }) as const;
   // The machines of an imported cluster may have the contract of an earlier Talos version.
-  const { metadata } = cluster;
   const imported = isImporting(metadata) && metadata.annotations[ANNOTATION_VERSION_CONTRACT];
   if (imported) return pin(imported);
   const wanted = settingsOf(metadata).contract;

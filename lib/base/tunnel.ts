@@ -15,3 +15,9 @@ export const KMS_PORT = 8094;
 
 /** The endpoint of the KMS in machine configurations. WireGuard encrypts the calls. */
 export const KMS_ENDPOINT = `grpc://[${SERVER_TUNNEL_ADDRESS}]:${KMS_PORT}`;
+
+/**
+ * The port at which a worker reaches its cluster's Kubernetes API, both on a control plane and at
+ * the server's tunnel address.
+ */
+export const WORKER_API_PORT = 6443;

@@ -61,6 +61,18 @@ export const SETTINGS = {
     description: "the issuer and audience of service account tokens, if not the endpoint.",
     syntax: [URL_SYNTAX, isEndpointUrl],
   },
+  bootWithoutServer: {
+    key: "batuta.altlinux.org/boot-without-server",
+    label: "Boot without server",
+    group: "Network",
+    flag: "--boot-without-server <boolean>",
+    mayBeOmitted: () => true,
+    description: "`true` limits the wait for a time server at boot, and gives workers the " +
+      "addresses of their control planes. A new cluster follows the server's " +
+      "`risks.bootWithoutServer`. Removing the annotation keeps the present value.",
+    ...BOOLEAN,
+    read: (text) => text === undefined ? undefined : text === "true",
+  },
   talosClusterName: {
     key: "batuta.altlinux.org/talos-cluster-name",
     label: "Talos cluster name",

@@ -79,6 +79,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "Newer versions in a git source reach one cluster first, then the others in waves.",
 }, {
+  key: "risks.bootWithoutServer",
+  value: true,
+  since: "0.5",
+  effect: "A new cluster boots without the server and without a time server.",
+}, {
   key: "machineStore.encrypt",
   value: true,
   since: "0.5",

@@ -55,6 +55,11 @@ export const RISKS = section({
     "Gives a change that needs no reboot to one worker, then to waves that double while no " +
       "machine fails. It applies to worker sets without a `maxParallelism`.",
   ),
+  bootWithoutServer: flag(
+    false,
+    "Configures new clusters to boot without the server and without a time server. An existing " +
+      "or adopted cluster changes only with `batuta ctl cluster set --boot-without-server on`.",
+  ),
   stagedGitUpgrades: flag(
     false,
     "Rolls out the newer versions of a commit as a staged upgrade, with a canary, instead of on " +

@@ -84,6 +84,7 @@ export function hashUserInputs(facts: ConfigFacts): string {
     secrets: Object.fromEntries([...secrets, ...site?.secrets ?? []]),
     contract: version?.spec.version,
     initialContract: version?.spec.initialVersion,
+    bootsWithoutServer: version?.spec.bootsWithoutServer,
     kubernetesRegistry: sourcesOf(version)?.kubernetesRegistry,
     discoveryEndpoint: sourcesOf(version)?.discoveryEndpoint,
     loadsBridge: sourcesOf(version)?.loadsBridge,

@@ -37,6 +37,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { withVersions } from "../../../talos/config/kubernetes_components.ts";
 import { bundleOfMachine } from "../../shared/rotation_steps.ts";
+import { withBootSettings } from "../../../talos/config/generate/without_server.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { embeddedDiscoveryPatch } from "../../../talos/config/embedded_discovery.ts";
 import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
@@ -278,7 +279,8 @@ function generate(
     minor: talosMinor(install.talos),
   });
   const merged = install.hasPodAdmin ? withPodAdmin(applied) : applied;
-  const patched = install.site ? withSite(merged, install.site, contract) : merged;
+  const sited = install.site ? withSite(merged, install.site, contract) : merged;
+  const patched = version.spec.bootsWithoutServer ? withBootSettings(sited, contract) : sited;
   checkHostname(patched);
   const { components } = machine.spec;
   return components === undefined ? patched : withVersions(patched, components);

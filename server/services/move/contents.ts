@@ -125,6 +125,7 @@ export function describeCluster(
       contract: version.spec.version,
       initialContract: version.spec.initialVersion,
       allowsEmbeddedDiscovery: version.spec.allowsEmbeddedDiscovery,
+      bootsWithoutServer: version.spec.bootsWithoutServer,
       annotations: version.metadata.annotations,
     },
   });

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The endpoint with which a worker boots without the server: a name whose static host entries are
+ * the control planes' own addresses, and the server's tunnel address for first boots and NAT.
+ *
+ * Only KubePrism and the client of trustd resolve the name. Kubernetes clients call KubePrism on
+ * localhost, so no certificate has the name. The entries are in `machine.network.extraHostEntries`
+ * under every contract, because a StaticHostConfig would merge with a user's for the same address.
+ *
+ * @module
+ */
+
+import { SERVER_TUNNEL_ADDRESS, WORKER_API_PORT } from "../../../lib/base/tunnel.ts";
+import { type Draft, put, read, take } from "../convert/draft.ts";
+import type { ConfigDocument } from "../documents.ts";
+import { MAIN_KIND } from "../schema/schema.ts";
+import { pickList, pickText } from "../validate/checks.ts";
+
+/** The name. Each worker defines it for itself, so it is the same in all clusters. */
+export const CONTROL_PLANE_HOST = "control-plane.batuta.internal";
+
+/** The endpoint of a worker that has the host entries. */
+export const WORKER_ENDPOINT = `https://${CONTROL_PLANE_HOST}:${WORKER_API_PORT}`;
+
+/** The field with the host entries. */
+export const HOST_ENTRIES = "machine.network.extraHostEntries";
+
+/** Whether an item of {@linkcode HOST_ENTRIES} is one that the server maintains. */
+export function isControlPlaneEntry(entry: unknown): boolean {
+  const aliases = pickList(entry, "aliases");
+  return aliases.length === 1 && aliases[0] === CONTROL_PLANE_HOST;
+}
+
+/** The addresses of the name in a configuration, with the server's; empty if it has no entries. */
+export function listHostAddresses(documents: readonly ConfigDocument[]): string[] {
+  const main = documents.find(({ kind }) => kind === MAIN_KIND)?.value;
+  return pickList(main, HOST_ENTRIES).filter(isControlPlaneEntry)
+    .map((entry) => pickText(entry, "ip"));
+}
+
+/** Without KubePrism, the kubelet would call the name itself, and reject the certificate. */
+export function hasKubePrism(draft: Draft): boolean {
+  return draft.has("KubePrismConfig") || read(draft, "machine.features.kubePrism.enabled") === true;
+}
+
+/** Replaces the name's entries with these control planes and the server; `undefined` removes them. */
+export function setHostEntries(draft: Draft, controlPlanes: readonly string[] | undefined): void {
+  const addresses = controlPlanes ? [...controlPlanes, SERVER_TUNNEL_ADDRESS] : [];
+  const present = pickList(draft.get(MAIN_KIND)?.value, HOST_ENTRIES);
+  const entries = [
+    ...present.filter((entry) => !isControlPlaneEntry(entry)),
+    ...addresses.map((ip) => ({ ip, aliases: [CONTROL_PLANE_HOST] })),
+  ];
+  if (present.length > 0) take(draft, HOST_ENTRIES);
+  if (entries.length > 0) put(draft, MAIN_KIND, HOST_ENTRIES, entries);
+}
+
+/** Makes the name the endpoint, in the form that the configuration has. */
+export function setWorkerEndpoint(draft: Draft): void {
+  const [kind, path] = draft.has("KubeClusterConfig")
+    ? ["KubeClusterConfig", "endpoint"]
+    : [MAIN_KIND, "cluster.controlPlane.endpoint"];
+  take(draft, path, kind);
+  put(draft, kind, path, WORKER_ENDPOINT);
+}
