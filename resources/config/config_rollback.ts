@@ -43,14 +43,21 @@ export const ConfigRollback = defineResource({
 /** A machine's patches in their stored form. */
 export function toPatchSet({ metadata, spec }: Patches): PatchSet {
   const secrets = metadata.annotations[ANNOTATION_SECRETS] ?? "";
-  return create(PatchSetSchema, { ids: spec.patchIds, texts: spec.patches, secrets });
+  const { patchIds: ids, patches: texts, templates } = spec;
+  return create(PatchSetSchema, { ids, texts, secrets, templates });
 }
 
 /** The generator's input with other patches. */
 export function withPatchSet({ metadata, spec }: Patches, set: PatchSet): Patches {
   return {
     metadata: { ...metadata, annotations: { [ANNOTATION_SECRETS]: set.secrets } },
-    spec: { ...spec, patchIds: set.ids, patches: set.texts, missingVariables: [] },
+    spec: {
+      ...spec,
+      patchIds: set.ids,
+      patches: set.texts,
+      templates: set.templates,
+      missingVariables: [],
+    },
   };
 }
 
@@ -67,6 +74,23 @@ export function changedPatches(
 /** The IDs of the patches whose change was rolled back; none if the rollback was skipped. */
 export function rolledBackPatches({ restored, failed }: ConfigRollbackSpec): string[] {
   return restored === undefined ? [] : changedPatches(restored, failed);
+}
+
+/** The IDs of the patches that reach no further machine: the rolled back ones, and those that a late rollback waits for. */
+export function heldPatches({ restored, proposed, failed }: ConfigRollbackSpec): string[] {
+  const good = restored ?? proposed;
+  return good === undefined ? [] : changedPatches(good, failed);
+}
+
+/** The text of a patch before a machine's variables are inserted; absent if the set lacks the patch. */
+export function sourceOfPatch(set: PatchSet | undefined, id: string): string | undefined {
+  const text = set?.texts[set.ids.indexOf(id)];
+  return text && (templateOfPatch(set, id) || text);
+}
+
+/** The entry of a patch in `templates`. */
+export function templateOfPatch(set: PatchSet | undefined, id: string): string | undefined {
+  return set !== undefined && Object.hasOwn(set.templates, id) ? set.templates[id] : undefined;
 }
 
 /** Whether the rolled back change is still desired. An edit of any of its patches is a new attempt. */

@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
-import { ConfigRollback, rolledBackPatches } from "../../../resources/config/config_rollback.ts";
+import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { writeOutput } from "../../output_write.ts";
 import { getCluster } from "../cluster/list.ts";
@@ -24,7 +24,7 @@ export async function runPatchRetry(
       ConfigRollback,
       selectionOf({ [LABEL_CLUSTER]: cluster }),
     );
-    const patches = new Set(rollbacks.flatMap(({ spec }) => rolledBackPatches(spec)));
+    const patches = new Set(rollbacks.flatMap(({ spec }) => heldPatches(spec)));
     if (patches.size === 0) {
       throw new CodedError(
         "failedPrecondition",

@@ -95,12 +95,15 @@ export function planClusterMachineConfigPatches(
     for (const name of result?.missing ?? []) missing.add(name);
     return result?.text ?? text;
   };
-  const used = patchesOf(machine, facts).map((patch) => ({
-    id: patch.metadata.id,
-    secrets: listedSecrets(patch.metadata),
-    text: enableReferences(withVariables(textOf(patch)), listedSecrets(patch.metadata)),
-  }))
+  const used = patchesOf(machine, facts).map((patch) => {
+    const { id, labels } = patch.metadata;
+    const [source, secrets] = [textOf(patch), listedSecrets(patch.metadata)];
+    const isOwn = LABEL_MACHINE in labels || LABEL_CLUSTER_MACHINE in labels;
+    const text = enableReferences(withVariables(source), secrets);
+    return { id, secrets, text, template: isOwn ? "" : enableReferences(source, secrets) };
+  })
     .filter(({ text }) => text.trim() !== "");
+  const specific = used.filter(({ text, template }) => text !== template);
   const secrets = [...new Set(used.flatMap(({ secrets }) => secrets))].join();
   return {
     kind: "write",
@@ -108,6 +111,7 @@ export function planClusterMachineConfigPatches(
       patches: used.map(({ text }) => text),
       patchIds: used.map(({ id }) => id),
       missingVariables: [...missing],
+      templates: Object.fromEntries(specific.map(({ id, template }) => [id, template])),
     },
     labels: machine.metadata.labels,
     annotations: secrets === "" ? {} : { [ANNOTATION_SECRETS]: secrets },

@@ -3,7 +3,7 @@
 /** The inputs of the generator, and those among them that only a user changes. @module */
 
 import { createHash } from "node:crypto";
-import { derived, type FactsOf, one, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, one, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -19,11 +19,9 @@ import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
   MachineConfigGenOption,
 } from "../../../resources/config/machine_config.ts";
-import { ConfigRollback, effectivePatches } from "../../../resources/config/config_rollback.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
 import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -33,6 +31,7 @@ import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { pinnedCredentials } from "../install/factory_credentials.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
+import { EFFECTIVE_PATCHES } from "./held_patches.ts";
 
 const VERSION = parent(ClusterConfigVersion, LABEL_CLUSTER);
 
@@ -48,10 +47,7 @@ export const CONFIG_INPUTS = {
   joinConfig: one(MachineJoinConfig),
   genOptions: one(MachineConfigGenOption),
   installDisk: one(MachineInstallDiskStatus),
-  patches: derived(
-    { desired: one(ClusterMachineConfigPatch), rollback: one(ConfigRollback) },
-    ({ desired, rollback }) => desired && effectivePatches(desired, rollback?.spec),
-  ),
+  patches: EFFECTIVE_PATCHES,
   assignment: one(MachineAssignment),
   configSecrets: siblings(ConfigSecret, LABEL_CLUSTER),
   site: CLUSTER_SITE,

@@ -159,6 +159,7 @@ function planWrite(
     const origin = {
       ...nextOrigin(facts, isOutdated),
       knownDriftSha256: knownDriftOf(facts, spec),
+      heldPatches: [...patches.held ?? []],
     };
     return { kind: "write", labels, spec: { ...spec, origin } };
   } catch (error) {

@@ -4,12 +4,15 @@
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
-import { ClusterMachineConfigPatch } from "../../../resources/config/machine_config.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+} from "../../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
   changedPatches,
   ConfigRollback,
-  rolledBackPatches,
+  heldPatches,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -19,19 +22,22 @@ const INPUTS = {
   rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
   desired: quiet(one(ClusterMachineConfigPatch)),
   applied: quiet(one(AppliedPatches)),
+  config: quiet(one(ClusterMachineConfig)),
 };
 
 /** Why a machine must not get its desired patches. A change that the machine already runs holds nothing. */
 export function findRollbackHold(
   id: string,
-  { rollbacks, desired, applied }: FactsOf<typeof INPUTS>,
+  { rollbacks, desired, applied, config }: FactsOf<typeof INPUTS>,
 ): Reason | undefined {
   if (desired === undefined || rollbacks.length === 0) return undefined;
   if (rollbacks.some(({ metadata, spec }) => metadata.id === id && spec.restored)) return undefined;
   const running = applied?.spec.pending ?? applied?.spec.passed;
   const pending = new Set(changedPatches(running, toPatchSet(desired)));
+  // A machine that joins has these at their last good version.
+  for (const patch of config?.spec.origin?.heldPatches ?? []) pending.delete(patch);
   for (const { metadata, spec } of rollbacks) {
-    const held = rolledBackPatches(spec).filter((patch) => pending.has(patch));
+    const held = heldPatches(spec).filter((patch) => pending.has(patch));
     if (held.length > 0) return RolloutReason.PatchHeld(metadata.id);
   }
 }

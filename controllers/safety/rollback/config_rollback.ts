@@ -27,7 +27,6 @@ import {
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import {
@@ -41,6 +40,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
+import { WANTED_PATCHES } from "../../config/generate/held_patches.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
 import { CONFIG_RISK_SOURCES, readConfigRisks } from "../config_risk/machine_facts.ts";
 import { machineLockOf } from "../guards/slot_state.ts";
@@ -57,7 +57,7 @@ export interface RollbackPorts {
 const INPUTS = {
   current: quiet(one(ConfigRollback)),
   applied: one(AppliedPatches),
-  desired: one(ClusterMachineConfigPatch),
+  desired: WANTED_PATCHES,
   config: quiet(one(ClusterMachineConfig)),
   status: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),

@@ -153,10 +153,14 @@ Deno.test("only the machines that would get the failed patch are held", () => {
     findRollbackHold(id, {
       rollbacks: [ROLLBACK],
       desired,
+      config: fakeResource(ClusterMachineConfig, id, {
+        origin: { heldPatches: id === "regenerated" ? ["a"] : [] },
+      }),
       applied: passed && fakeResource(AppliedPatches, id, { passed }),
     });
   ok(hold("w2", BAD, good));
   ok(hold("new", BAD));
+  strictEqual(hold("regenerated", BAD), undefined);
   strictEqual(hold("w1", BAD, good), undefined);
   strictEqual(hold("w2", patches({ a: "bad", b: "fix" }), bad), undefined);
   strictEqual(hold("control-plane", patches({ b: "label" })), undefined);

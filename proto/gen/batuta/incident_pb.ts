@@ -10,6 +10,8 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { MachineSlot } from "./rollout_pb.ts";
+import { file_batuta_rollout } from "./rollout_pb.ts";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSL+AgoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIiNwoIUGF0Y2hTZXQSCwoDaWRzGAEgAygJEg0KBXRleHRzGAIgAygJEg8KB3NlY3JldHMYAyABKAkicAoSQXBwbGllZFBhdGNoZXNTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSIQoHcGVuZGluZxgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIgCgZwYXNzZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQi6gEKEkNvbmZpZ1JvbGxiYWNrU3BlYxIuCgdmYWlsdXJlGAEgASgLMh0uYmF0dXRhLkhlYWx0aEdhdGVGYWlsdXJlU3BlYxIgCgZmYWlsZWQYAiABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIgoIcmVzdG9yZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSEwoLc2tpcF9yZWFzb24YBCABKAkSDwoHYXR0ZW1wdBgFIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAYgASgJEhMKC2lzX2NvbXBsZXRlGAcgASgIEgwKBHBvZHMYCCADKAkiaQoUTWFjaGluZURpYWdub3Npc1NwZWMSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCWNvbXBvbmVudBgDIAEoCRILCgNsb2cYBCADKAkSEgoKZXJyb3JfbGluZRgFIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSKXAwoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEhcKD2lzX2ludGVybWl0dGVudBgLIAEoCCI/CghFdmlkZW5jZRILCgdUSU1FT1VUEAASDgoKQ1JBU0hfTE9PUBABEgkKBVBST0JFEAISCwoHT1VUQ09NRRADInsKDFN1c3BlY3RQYXRjaBIKCgJpZBgBIAEoCRIUCgxmaXJzdF9jaGFuZ2UYAiABKAQSEwoLbGFzdF9jaGFuZ2UYAyABKAQSEgoKaXNfaW5fZGlmZhgEIAEoCBIUCgdtYW5hZ2VyGAUgASgJSACIAQFCCgoIX21hbmFnZXIiOwoUQXV0b1JldmVydFN0YXR1c1NwZWMSIwoHcmV2ZXJ0cxgBIAMoCzISLmJhdHV0YS5BdXRvUmV2ZXJ0IucBCgpBdXRvUmV2ZXJ0EicKBXN0YXRlGAEgASgOMhguYmF0dXRhLkF1dG9SZXZlcnQuU3RhdGUSIwoFcGF0Y2gYAiABKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEg8KB21hY2hpbmUYAyABKAkSDwoHZmFpbHVyZRgEIAEoCRIOCgZyZWFzb24YBSABKAkSKAoEdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiLwoFU3RhdGUSCwoHUEVORElORxAAEgwKCFJFVkVSVEVEEAESCwoHU0tJUFBFRBACIp0BCghQYXRjaFNldBILCgNpZHMYASADKAkSDQoFdGV4dHMYAiADKAkSDwoHc2VjcmV0cxgDIAEoCRIyCgl0ZW1wbGF0ZXMYBCADKAsyHy5iYXR1dGEuUGF0Y2hTZXQuVGVtcGxhdGVzRW50cnkaMAoOVGVtcGxhdGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKpAQoSQXBwbGllZFBhdGNoZXNTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSIQoHcGVuZGluZxgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIgCgZwYXNzZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIQoHZWFybGllchgEIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIUCgxoYXNfcmVib290ZWQYBSABKAginwIKEkNvbmZpZ1JvbGxiYWNrU3BlYxIuCgdmYWlsdXJlGAEgASgLMh0uYmF0dXRhLkhlYWx0aEdhdGVGYWlsdXJlU3BlYxIgCgZmYWlsZWQYAiABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSIgoIcmVzdG9yZWQYAyABKAsyEC5iYXR1dGEuUGF0Y2hTZXQSEwoLc2tpcF9yZWFzb24YBCABKAkSDwoHYXR0ZW1wdBgFIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAYgASgJEhMKC2lzX2NvbXBsZXRlGAcgASgIEgwKBHBvZHMYCCADKAkSDwoHaXNfbGF0ZRgJIAEoCBIiCghwcm9wb3NlZBgKIAEoCzIQLmJhdHV0YS5QYXRjaFNldCJiChBSb2xsb3V0V2F0Y2hTcGVjEigKCG1hY2hpbmVzGAEgAygLMhYuYmF0dXRhLldhdGNoZWRNYWNoaW5lEiQKB2ZhaWx1cmUYAiABKAsyEy5iYXR1dGEuTGF0ZUZhaWx1cmUilAEKDldhdGNoZWRNYWNoaW5lEiEKBHNsb3QYASABKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSDwoHY2hhbmdlcxgCIAMoCRIVCg1jb25maWdfc2hhMjU2GAMgASgJEgwKBGJvb3QYBCABKAkSKQoFdW50aWwYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIqkCCgtMYXRlRmFpbHVyZRIsCgd2ZXJkaWN0GAEgASgOMhsuYmF0dXRhLkxhdGVGYWlsdXJlLlZlcmRpY3QSDwoHbWFjaGluZRgCIAEoCRIPCgdjaGFuZ2VzGAMgAygJEg0KBWZhdWx0GAQgASgJEi4KB2ZhaWx1cmUYBSABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEisKB2RlY2lkZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB2F0dGVtcHQYByABKA0SFQoNbmV0d29ya190cmlhbBgIIAEoCSI2CgdWZXJkaWN0Eg0KCVNVU1BFQ1RFRBAAEg0KCUNPTkZJUk1FRBABEg0KCVVOUkVMQVRFRBACImkKFE1hY2hpbmVEaWFnbm9zaXNTcGVjEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCgljb21wb25lbnQYAyABKAkSCwoDbG9nGAQgAygJEhIKCmVycm9yX2xpbmUYBSABKAliBnByb3RvMw", [file_batuta_rollout, file_google_protobuf_timestamp]);
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -93,6 +95,13 @@ export type HealthGateFailureSpec = Message<"batuta.HealthGateFailureSpec"> & {
    * @generated from field: repeated batuta.SuspectPatch patches = 10;
    */
   patches: SuspectPatch[];
+
+  /**
+   * The check has recovered and failed again, so a healthy moment disproves nothing.
+   *
+   * @generated from field: bool is_intermittent = 11;
+   */
+  isIntermittent: boolean;
 };
 
 /**
@@ -303,6 +312,13 @@ export type PatchSet = Message<"batuta.PatchSet"> & {
    * @generated from field: string secrets = 3;
    */
   secrets: string;
+
+  /**
+   * As in ClusterMachineConfigPatchesSpec.
+   *
+   * @generated from field: map<string, string> templates = 4;
+   */
+  templates: { [key: string]: string };
 };
 
 /**
@@ -336,6 +352,20 @@ export type AppliedPatchesSpec = Message<"batuta.AppliedPatchesSpec"> & {
    * @generated from field: batuta.PatchSet passed = 3;
    */
   passed?: PatchSet | undefined;
+
+  /**
+   * The patches before the last change that passed. Kept only while the cluster has a RolloutWatch.
+   *
+   * @generated from field: batuta.PatchSet earlier = 4;
+   */
+  earlier?: PatchSet | undefined;
+
+  /**
+   * The machine was rebooted for its last change of patches.
+   *
+   * @generated from field: bool has_rebooted = 5;
+   */
+  hasRebooted: boolean;
 };
 
 /**
@@ -402,6 +432,20 @@ export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
    * @generated from field: repeated string pods = 8;
    */
   pods: string[];
+
+  /**
+   * A RolloutWatch has asked for the rollback.
+   *
+   * @generated from field: bool is_late = 9;
+   */
+  isLate: boolean;
+
+  /**
+   * In place of `restored`, while a late rollback waits or is left to an operator.
+   *
+   * @generated from field: batuta.PatchSet proposed = 10;
+   */
+  proposed?: PatchSet | undefined;
 };
 
 /**
@@ -410,6 +454,173 @@ export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
  */
 export const ConfigRollbackSpecSchema: GenMessage<ConfigRollbackSpec> = /*@__PURE__*/
   messageDesc(file_batuta_incident, 6);
+
+/**
+ * The machines of a cluster that are still checked after their health gate.
+ *
+ * @generated from message batuta.RolloutWatchSpec
+ */
+export type RolloutWatchSpec = Message<"batuta.RolloutWatchSpec"> & {
+  /**
+   * @generated from field: repeated batuta.WatchedMachine machines = 1;
+   */
+  machines: WatchedMachine[];
+
+  /**
+   * Absent while no change is suspected.
+   *
+   * @generated from field: batuta.LateFailure failure = 2;
+   */
+  failure?: LateFailure | undefined;
+};
+
+/**
+ * Describes the message batuta.RolloutWatchSpec.
+ * Use `create(RolloutWatchSpecSchema)` to create a new message.
+ */
+export const RolloutWatchSpecSchema: GenMessage<RolloutWatchSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 7);
+
+/**
+ * A changed machine, or an unchanged one to compare it with.
+ *
+ * @generated from message batuta.WatchedMachine
+ */
+export type WatchedMachine = Message<"batuta.WatchedMachine"> & {
+  /**
+   * Names the machine, and has its baseline.
+   *
+   * @generated from field: batuta.MachineSlot slot = 1;
+   */
+  slot?: MachineSlot | undefined;
+
+  /**
+   * The versions of the patches that it got, as ID@HASH; none for an unchanged machine.
+   *
+   * @generated from field: repeated string changes = 2;
+   */
+  changes: string[];
+
+  /**
+   * @generated from field: string config_sha256 = 3;
+   */
+  configSha256: string;
+
+  /**
+   * The boot in which it has passed the health gate; empty until then.
+   *
+   * @generated from field: string boot = 4;
+   */
+  boot: string;
+
+  /**
+   * When its watch ends; absent while machines with the change are in the health gate.
+   *
+   * @generated from field: google.protobuf.Timestamp until = 5;
+   */
+  until?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.WatchedMachine.
+ * Use `create(WatchedMachineSchema)` to create a new message.
+ */
+export const WatchedMachineSchema: GenMessage<WatchedMachine> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 8);
+
+/**
+ * A check that fails on a machine after it has passed the health gate.
+ *
+ * @generated from message batuta.LateFailure
+ */
+export type LateFailure = Message<"batuta.LateFailure"> & {
+  /**
+   * @generated from field: batuta.LateFailure.Verdict verdict = 1;
+   */
+  verdict: LateFailure_Verdict;
+
+  /**
+   * @generated from field: string machine = 2;
+   */
+  machine: string;
+
+  /**
+   * As in WatchedMachine.
+   *
+   * @generated from field: repeated string changes = 3;
+   */
+  changes: string[];
+
+  /**
+   * The failed check, as CHECK/ITEM.
+   *
+   * @generated from field: string fault = 4;
+   */
+  fault: string;
+
+  /**
+   * @generated from field: batuta.HealthGateFailureSpec failure = 5;
+   */
+  failure?: HealthGateFailureSpec | undefined;
+
+  /**
+   * When the verdict was reached.
+   *
+   * @generated from field: google.protobuf.Timestamp decided = 6;
+   */
+  decided?: Timestamp | undefined;
+
+  /**
+   * The cluster's `patch_attempt` and try mode timeout. A new value of either ends the failure.
+   *
+   * @generated from field: uint32 attempt = 7;
+   */
+  attempt: number;
+
+  /**
+   * @generated from field: string network_trial = 8;
+   */
+  networkTrial: string;
+};
+
+/**
+ * Describes the message batuta.LateFailure.
+ * Use `create(LateFailureSchema)` to create a new message.
+ */
+export const LateFailureSchema: GenMessage<LateFailure> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 9);
+
+/**
+ * @generated from enum batuta.LateFailure.Verdict
+ */
+export enum LateFailure_Verdict {
+  /**
+   * The cause is unclear, so only this machine is rolled back.
+   *
+   * @generated from enum value: SUSPECTED = 0;
+   */
+  SUSPECTED = 0,
+
+  /**
+   * All machines with the change are rolled back.
+   *
+   * @generated from enum value: CONFIRMED = 1;
+   */
+  CONFIRMED = 1,
+
+  /**
+   * The rollback has not healed the machine, which gets the change again.
+   *
+   * @generated from enum value: UNRELATED = 2;
+   */
+  UNRELATED = 2,
+}
+
+/**
+ * Describes the enum batuta.LateFailure.Verdict.
+ */
+export const LateFailure_VerdictSchema: GenEnum<LateFailure_Verdict> = /*@__PURE__*/
+  enumDesc(file_batuta_incident, 9, 0);
 
 /**
  * What the checks of the health gate find on a machine that is not ready.
@@ -456,5 +667,5 @@ export type MachineDiagnosisSpec = Message<"batuta.MachineDiagnosisSpec"> & {
  * Use `create(MachineDiagnosisSpecSchema)` to create a new message.
  */
 export const MachineDiagnosisSpecSchema: GenMessage<MachineDiagnosisSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 7);
+  messageDesc(file_batuta_incident, 10);
 
