@@ -75,8 +75,11 @@ export function createCore(options: MachineOptions): MachineCore {
   parseKernelArgs(options.kernelArgs);
   const clock = options.clock ?? systemClock;
   const media = options.talosVersion ?? DEFAULT_TALOS_VERSION;
+  const hardware = options.hardware ?? hardwareOf(crypto.randomUUID(), 1);
+  const world = options.world ?? createWorld(() => clock.nowMs());
+  world.addresses.add(hardware.address);
   return {
-    hardware: options.hardware ?? hardwareOf(crypto.randomUUID(), 1),
+    hardware,
     disk: options.disk ?? emptyDisk(),
     kernelArgs: options.kernelArgs,
     imageArgs: options.imageArgs ?? "",
@@ -93,7 +96,7 @@ export function createCore(options: MachineOptions): MachineCore {
     mediaSchematicText: "",
     netbootUrl: options.netbootUrl,
     extensions: options.extensions ?? [],
-    world: options.world ?? createWorld(() => clock.nowMs()),
+    world,
     pace: { ...DEFAULT_PACE, ...options.pace },
     quirks: { ...NO_QUIRKS, ...options.quirks },
     wireguardKey: undefined,

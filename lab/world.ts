@@ -62,6 +62,7 @@ export interface MachineApi {
 /** The Talos API and trustd of a configured machine, for the other machines of its cluster. */
 export interface PeerApi {
   isListening(): boolean;
+  runsTrustd(): boolean;
   servedTo(roles: ReadonlySet<string>): MachineApi;
   facts(): ConfigFacts | undefined;
 }
@@ -96,6 +97,8 @@ export interface World {
   readonly site: Site | undefined;
   /** Faults by a substring of a Kubernetes image name: the image is missing or does not start. */
   readonly faultyImages: Map<string, "missing" | "crashes">;
+  /** The addresses of all machines, also of those that are off. */
+  readonly addresses: Set<string>;
   /** Returns the cluster with an ID, and creates it on first use. */
   cluster(id: string): ClusterWorld;
   /** All clusters by ID. */
@@ -114,6 +117,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
   return {
     site: kubernetes?.site,
     faultyImages: new Map(),
+    addresses: new Set(),
     clusters: () => clusters,
     maintenanceCertificate: () => certificate ??= selfSigned(nowMs()),
     cluster: (id) => {

@@ -87,6 +87,7 @@ export async function servePeers(boot: Boot): Promise<void> {
   const { core, signal } = boot;
   const { apis } = core.world.cluster(clusterIdOf(boot) ?? "");
   apis.set(core.hardware.address, {
+    runsTrustd: () => boot.services.get("trustd")?.state === "Running",
     isListening: () => boot.apid?.kind === "mtls",
     servedTo: (roles) => createMachineApi(boot, "mtls", roles),
     facts: () => boot.config?.facts,

@@ -17,7 +17,7 @@ import { backoffMs } from "../../lib/base/retry.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
 import { dialFrom, verifyHost } from "../network/join.ts";
-import { isTunnelHost } from "../network/reach.ts";
+import { endpointOf, knowsTrustd } from "../network/api_routes.ts";
 import { countCall } from "../machine_core.ts";
 import { setService } from "../boot/status.ts";
 
@@ -44,9 +44,9 @@ export async function apidCertificate(boot: Boot): Promise<void> {
   }
 }
 
-/** The certificate must include an address at which clients reach the machine. */
+/** To issue only one certificate in a usual boot, a machine waits for its first join. */
 function hasAddress(boot: Boot): boolean {
-  return boot.tunnel !== undefined || isDirectlyReachable(boot);
+  return boot.tunnel !== undefined || isDirectlyReachable(boot) || boot.hasFailedToJoin === true;
 }
 
 interface Issued {
@@ -106,76 +106,76 @@ async function obtain(boot: Boot): Promise<Issued | undefined> {
     });
     return { certificate, authorities };
   }
-  const host = URL.parse(config?.facts.endpoint ?? "")?.hostname.replace(/^\[|\]$/g, "") ?? "";
-  return isTunnelHost(host)
-    ? await askTrustd(boot, host, names, authorities)
-    : await askControlPlanes(boot, names, authorities);
+  for (let attempt = 1; !boot.signal.aborted; attempt++) {
+    countCall(core, "trustd");
+    const { server } = endpointOf(boot);
+    const issued = server !== undefined && await askServer(boot, server, names, authorities) ||
+      await askControlPlanes(boot, names, authorities);
+    if (issued !== undefined) return issued;
+    boot.kernelLog.write("warn", "[talos] controller failed: secrets.APIController");
+    // The server runs at real speed.
+    const speed = server !== undefined && boot.tunnel !== undefined ? 1 : core.pace.speed;
+    await core.clock.sleep(backoffMs(attempt, BACKOFF) / speed, boot.signal);
+  }
+  return undefined;
 }
 
 type Names = { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] };
 
-/** Gets a certificate from a control plane that the worker trusts and that accepts its token. */
+/** Asks the control planes that the worker knows and trusts, and that accept its token. */
 async function askControlPlanes(
   boot: Boot,
   names: Names,
   authorities: string,
 ): Promise<Issued | undefined> {
-  const { core, signal } = boot;
-  const { apis } = core.world.cluster(clusterIdOf(boot) ?? "");
-  for (let attempt = 1; !signal.aborted; attempt++) {
-    countCall(core, "trustd");
-    for (const peer of apis.values()) {
-      const { osCa, acceptedOsCas = [], machineToken } = peer.facts() ?? {};
-      if (!osCa?.key || !authorities.includes(osCa.crt)) continue;
-      if (machineToken !== boot.config?.facts.machineToken) continue;
-      const certificate = await issueMachineServerCertificate({ crt: osCa.crt, key: osCa.key }, {
-        ...names,
-        nowMs: core.clock.nowMs(),
-      });
-      return { certificate, authorities: [osCa.crt, ...acceptedOsCas].join("") };
-    }
-    await core.clock.sleep(backoffMs(attempt, BACKOFF) / core.pace.speed, signal);
+  const { core } = boot;
+  for (const [address, peer] of core.world.cluster(clusterIdOf(boot) ?? "").apis) {
+    if (!peer.runsTrustd() || !knowsTrustd(boot, address)) continue;
+    const { osCa, acceptedOsCas = [], machineToken } = peer.facts() ?? {};
+    if (!osCa?.key || !authorities.includes(osCa.crt)) continue;
+    if (machineToken !== boot.config?.facts.machineToken) continue;
+    const certificate = await issueMachineServerCertificate({ crt: osCa.crt, key: osCa.key }, {
+      ...names,
+      nowMs: core.clock.nowMs(),
+    });
+    return { certificate, authorities: [osCa.crt, ...acceptedOsCas].join("") };
   }
   return undefined;
 }
 
-/** Requests a certificate from trustd, with retries. Returns `undefined` on power-off. */
-async function askTrustd(
+/** Requests a certificate from the server's trustd. */
+async function askServer(
   boot: Boot,
   host: string,
   names: Names,
   authorities: string,
 ): Promise<Issued | undefined> {
-  const { core, signal } = boot;
+  const { core, signal, tunnel } = boot;
+  if (tunnel === undefined) return undefined;
   const { csr, key } = await createRequest({ kind: "ed25519", ...names });
-  for (let attempt = 1; !signal.aborted; attempt++) {
-    countCall(core, "trustd");
-    const channel = createChannel({
-      authority: `${host}:${TRUSTD_PORT}`,
-      scheme: "https",
-      dial: async (dialSignal) => {
-        const stream = await dialFrom(boot, { host, port: TRUSTD_PORT }, dialSignal);
-        return await wrapTlsClient(stream, { ca: authorities, ...verifyHost(host) });
-      },
-      dialTimeoutMs: REQUEST_TIMEOUT_MS,
+  const channel = createChannel({
+    authority: `${host}:${TRUSTD_PORT}`,
+    scheme: "https",
+    dial: async (dialSignal) => {
+      const stream = await dialFrom(boot, { host, port: TRUSTD_PORT }, dialSignal);
+      return await wrapTlsClient(stream, { ca: authorities, ...verifyHost(host) });
+    },
+    dialTimeoutMs: REQUEST_TIMEOUT_MS,
+  });
+  try {
+    const { ca, crt } = await createClient(SecurityService, channel).certificate({
+      csr: new TextEncoder().encode(csr),
+    }, {
+      metadata: { token: boot.config?.facts.machineToken ?? "" },
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      signal,
     });
-    try {
-      const { ca, crt } = await createClient(SecurityService, channel).certificate({
-        csr: new TextEncoder().encode(csr),
-      }, {
-        metadata: { token: boot.config?.facts.machineToken ?? "" },
-        timeoutMs: REQUEST_TIMEOUT_MS,
-        signal,
-      });
-      const decoder = new TextDecoder();
-      return { certificate: { crt: decoder.decode(crt), key }, authorities: decoder.decode(ca) };
-    } catch (error) {
-      core.log.debug("trustd did not answer", { machine: core.hardware.uuid, attempt, error });
-      boot.kernelLog.write("warn", "[talos] controller failed: secrets.APIController");
-    } finally {
-      channel.close();
-    }
-    await core.clock.sleep(backoffMs(attempt, BACKOFF), signal);
+    const decoder = new TextDecoder();
+    return { certificate: { crt: decoder.decode(crt), key }, authorities: decoder.decode(ca) };
+  } catch (error) {
+    core.log.debug("trustd did not answer", { machine: core.hardware.uuid, error });
+    return undefined;
+  } finally {
+    channel.close();
   }
-  return undefined;
 }

@@ -133,6 +133,10 @@ export interface Boot {
   /** Whether a time server has answered in this boot, or Talos has stopped waiting for one. */
   isTimeSynced: boolean;
   tunnel: Tunnel | undefined;
+  /** Whether a call of Provision has failed in this boot. */
+  hasFailedToJoin?: boolean;
+  /** Whether the server's load balancer accepted the last connection from this machine. */
+  reachesServerBalancer?: boolean;
   /** The authentication mode of the Talos API; `undefined` while it is not listening. */
   apid: ApidMode | undefined;
   apiHang: ApiHang | undefined;

@@ -38,6 +38,7 @@ import { lacksServingCertificate, reportDiagnostics } from "../kubernetes/node_f
 import { renderSpecs } from "../kubernetes/specs.ts";
 import { pollManifests, pollPodStatuses, runStaticPod } from "../kubernetes/static_pods.ts";
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
+import { checkServerBalancer } from "../network/api_routes.ts";
 import { runDiscovery } from "../network/discovery.ts";
 import { publishHostname, publishNetwork } from "../network/network.ts";
 import { afterTimeSync, synchronizeTime } from "../network/time.ts";
@@ -190,6 +191,7 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
   }
   spawn("peer", () => registerPeer(boot, cluster));
   spawn("discovery", () => runDiscovery(boot, cluster));
+  spawn("server's load balancer", () => checkServerBalancer(boot, cluster));
   setService(boot, "apid", "Waiting", "waiting for api certificates");
   spawn("peer calls", () => servePeers(boot));
   spawn("apid certificate", () => apidCertificate(boot));

@@ -23,11 +23,8 @@ const SERVICE_ADDRESS = "10.96.0.1";
 export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<void> {
   const { core, signal } = boot;
   const hasEtcd = (): boolean => cluster.etcd.isRunning(core.disk.etcdMemberId ?? 0n);
-  const direct = directNetwork(boot);
-  const findNetwork = (): ServingNetwork | undefined => direct ?? boot.tunnel?.net;
   const isServing = (): boolean =>
-    boot.kubernetes.pods.get("kube-apiserver")?.isServing === true && hasEtcd() &&
-    findNetwork() !== undefined;
+    boot.kubernetes.pods.get("kube-apiserver")?.isServing === true && hasEtcd();
   const wait = (condition: () => boolean): Promise<void> =>
     untilAny([core.changed, cluster.changed], condition, signal);
   for (;;) {
@@ -46,10 +43,8 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
       signal,
     });
     while (isCurrent()) {
-      const network = findNetwork();
-      if (isServing() && network !== undefined) {
-        const isOver = (): boolean => !isServing() || !isCurrent() || findNetwork() !== network;
-        await serveCluster(boot, cluster, real?.serve, network, isOver);
+      if (isServing()) {
+        await serveCluster(boot, cluster, real?.serve, () => !isServing() || !isCurrent());
       }
       await wait(() => isServing() || !isCurrent());
     }
@@ -58,12 +53,11 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
 
 type ServeReal = ((stream: ByteStream) => Promise<void>) | undefined;
 
-/** Serves on a network until `isOver`, and counts as an API server of the cluster meanwhile. */
+/** Serves until `isOver`, and counts as an API server of the cluster meanwhile. */
 async function serveCluster(
   boot: Boot,
   cluster: ClusterWorld,
   serveReal: ServeReal,
-  network: ServingNetwork,
   isOver: () => boolean,
 ): Promise<void> {
   const { core, signal } = boot;
@@ -72,19 +66,20 @@ async function serveCluster(
     untilAny([core.changed, cluster.changed], condition, signal);
   const endpoint = `${core.hardware.address}:${boot.config?.facts.apiServerPort ?? 6443}`;
   const trust = { endpoint, issuingCa: authorityOf(boot).crt, acceptedCas: trustOf(boot) };
-  await using _own = await listen(boot, cluster, serveReal, network);
-  cluster.apiServers.set(uuid, trust);
-  cluster.changed.fire();
+  const direct = directNetwork(boot);
+  await using _own = direct && await listen(boot, cluster, serveReal, direct);
   const withdraw = (): void => {
     if (cluster.apiServers.delete(uuid)) cluster.changed.fire();
   };
   try {
-    // A directly reachable API server keeps running while the tunnel comes and goes.
+    // An API server keeps running while the tunnel comes and goes.
     while (!isOver()) {
       const { tunnel } = boot;
-      await using _tunneled = tunnel === undefined || tunnel.net === network
-        ? undefined
-        : await listen(boot, cluster, serveReal, tunnel.net);
+      await using _tunneled = tunnel && await listen(boot, cluster, serveReal, tunnel.net);
+      if (!cluster.apiServers.has(uuid)) {
+        cluster.apiServers.set(uuid, trust);
+        cluster.changed.fire();
+      }
       await wait(() => isOver() || boot.tunnel !== tunnel);
       if (!hangs(boot)) continue;
       withdraw();

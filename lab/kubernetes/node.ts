@@ -9,6 +9,7 @@
 
 import { talosMinor } from "../../lib/lang/version.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
+import { reachableApiServers } from "../network/api_routes.ts";
 import { publishNodeStatus } from "../network/network.ts";
 import { untilAny } from "../signal.ts";
 import { publishStatus } from "../boot/status.ts";
@@ -21,12 +22,12 @@ import { pressureOf } from "./node_faults.ts";
 import type { NodeRecord, NodeSpec } from "./node_table.ts";
 import type { KubeletSpec } from "./runtime.ts";
 
-/** An API server that the kubelet trusts, and that accepts the kubelet's client certificate. */
+/** An API server that the kubelet reaches and trusts, and that accepts its client certificate. */
 function usableApiServer(boot: Boot, cluster: ClusterWorld): ApiServerTrust | undefined {
   const trusted = boot.kubernetes.kubeletSpec?.acceptedCas ?? "";
   // Without a certificate the kubelet uses the bootstrap token.
   const { kubeletCa = "" } = boot.core.disk;
-  const server = cluster.apiServers.values().find(({ issuingCa, acceptedCas }) =>
+  const server = reachableApiServers(boot, cluster).find(({ issuingCa, acceptedCas }) =>
     trusted.includes(issuingCa) && acceptedCas.includes(kubeletCa)
   );
   return server !== undefined && cluster.etcd.hasQuorum() ? server : undefined;

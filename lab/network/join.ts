@@ -89,6 +89,8 @@ export async function keepJoined(boot: Boot): Promise<void> {
       } catch (error) {
         if (signal.aborted) return;
         failures++;
+        boot.hasFailedToJoin = true;
+        core.changed.fire();
         core.log.debug("cannot join", { machine: identity.uuid, attempt: failures, error });
         boot.kernelLog.write("warn", "[talos] controller failed: siderolink.ManagerController");
         await sleepUntilChanged(boot, backoffMs(failures, BACKOFF), identity);

@@ -30,6 +30,7 @@ export function publishKubePrism(boot: Boot): void {
   ];
   const list = create(KubePrismEndpointsSpecSchema, { endpoints });
   resources.put(...ENDPOINTS, KubePrismEndpointsSpecSchema, list);
+  boot.core.changed.fire();
   const port = kubePrismPort(config.documents);
   if (port === undefined) return resources.remove(...CONFIG);
   const spec = { host: "127.0.0.1", port: BigInt(port), endpoints };

@@ -14,13 +14,16 @@ export function lookupError(
   documents: readonly ConfigDocument[],
   host: string,
 ): string | undefined {
-  if (isIP(host) !== 0 || host === "localhost" || staticNames(documents).includes(host)) return;
+  if (isIP(host) !== 0 || host === "localhost") return;
+  if (staticAddressesOf(documents, host).length > 0) return;
   const servers = nameserversOf(documents);
   // Without configured servers, those from DHCP answer.
   if (servers.length > 0 && servers.every(isDeadNameserver)) {
     return `lookup ${host} on 127.0.0.53:53: server misbehaving`;
   }
-  return /\.invalid\.?$/.test(host) ? `lookup ${host} on 127.0.0.53:53: no such host` : undefined;
+  return /\.(invalid|batuta\.internal)\.?$/.test(host)
+    ? `lookup ${host} on 127.0.0.53:53: no such host`
+    : undefined;
 }
 
 /** An emulated machine runs no resolver on its loopback addresses. */
@@ -36,13 +39,16 @@ function nameserversOf(documents: readonly ConfigDocument[]): string[] {
   );
 }
 
-function staticNames(documents: readonly ConfigDocument[]): string[] {
+/** The addresses of a name in the static host entries, of either form. */
+export function staticAddressesOf(documents: readonly ConfigDocument[], host: string): string[] {
   return documents.flatMap(({ kind, value }) =>
     kind === "StaticHostConfig"
-      ? textsOf(value.hostnames)
+      ? [{ ip: value.name, aliases: value.hostnames }]
       : asTrees(valueAt(value, "machine", "network", "extraHostEntries"))
-        .flatMap(({ aliases }) => textsOf(aliases))
-  );
+  ).filter(({ aliases }) =>
+    textsOf(aliases).some((name) => name.toLowerCase() === host.toLowerCase())
+  )
+    .map(({ ip }) => asText(ip));
 }
 
 function textsOf(list: unknown): string[] {

@@ -22,7 +22,7 @@ import { runRealKubelet } from "./kubelet.ts";
 import { bootstrapObjects } from "./manifests.ts";
 import { networkItems } from "./network.ts";
 import { syncNode } from "./node_object.ts";
-import { relayItems } from "./relays.ts";
+import { relayItems, upstreamsOf } from "./relays.ts";
 import { localEndpoint, nodeIpOf } from "./settings.ts";
 
 const SYNC_PERIOD_MS = 1_000;
@@ -74,7 +74,14 @@ async function followConfig(
   applied: Applied,
 ): Promise<void> {
   const { core, kubernetes, signal } = boot;
-  const inputs = () => [boot.config, boot.hostname, kubernetes.pods, apiServersOf(cluster).join()];
+  const inputs = () => [
+    boot.config,
+    boot.hostname,
+    kubernetes.pods,
+    apiServersOf(cluster).join(),
+    upstreamsOf(boot, []),
+    boot.reachesServerBalancer,
+  ];
   for (;;) {
     const [seen, { config }] = [inputs(), boot];
     const documents = config?.documents ?? [];

@@ -7,14 +7,16 @@
  * @module
  */
 
+import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
-import { hostOf, isTunnelHost } from "../network/reach.ts";
-import { fileItem, type HostItem } from "./host.ts";
+import { discoveredApiServers, endpointOf } from "../network/api_routes.ts";
+import { fileItem, type HostItem, WRITE_FILE } from "./host.ts";
 import { addressItem } from "./network.ts";
-import { clusterEndpoint, kubePrismPort } from "./settings.ts";
+import { kubePrismPort } from "./settings.ts";
 
-/** Relays a connection to the first API server that accepts one. */
-const BALANCE = `for server in $(shuf /etc/api-servers); do
+/** Relays a connection to any upstream that accepts one. The addresses of a name keep their order. */
+const BALANCE = `set -f
+for server in $(shuf /etc/api-servers); do
   socat -u /dev/null "TCP:$server,connect-timeout=1" && exec socat - "TCP:$server,nodelay"
 done`;
 
@@ -27,7 +29,21 @@ exec socat - "TCP:$target,nodelay,connect-timeout=30"`;
 /** etcd and trustd are emulated, but a firewall must be able to close their ports. */
 const CONTROL_PLANE_PORTS = [2379, 2380, 50_001];
 
+/** A listener that runs under this command takes its connections with it. */
+const WITH_CONNECTIONS = ["unshare", "--pid", "--kill-child"];
+
 const LISTEN = "fork,reuseaddr,nodelay,backlog=64";
+
+/** KubePrism's upstreams, one in a line. */
+export function upstreamsOf(boot: Boot, servers: readonly string[]): string {
+  const { machines, server, port, isBalanced } = endpointOf(boot);
+  const named = [...machines, ...server === undefined ? [] : [server]];
+  const own = { host: "127.0.0.1", port: boot.config?.facts.apiServerPort ?? 6443 };
+  return [
+    ...isBalanced ? servers : [named.map((host) => formatHostPort({ host, port })).join(" ")],
+    ...[...isControlPlane(boot) ? [own] : [], ...discoveredApiServers(boot)].map(formatHostPort),
+  ].join("\n");
+}
 
 /**
  * KubePrism, the cluster's endpoint in the tunnel, and on a control plane the API server's port.
@@ -38,7 +54,12 @@ const LISTEN = "fork,reuseaddr,nodelay,backlog=64";
 export function relayItems(boot: Boot, sockets: string, servers: readonly string[]): HostItem[] {
   const documents = boot.config?.documents ?? [];
   const items = [
-    fileItem("/etc/api-servers", servers.join("\n")),
+    // Without an undo, the file is replaced in one step.
+    {
+      controller: "k8s.KubePrismController",
+      apply: WRITE_FILE,
+      args: ["/etc/api-servers", upstreamsOf(boot, servers)],
+    },
     fileItem("/etc/balance", BALANCE),
   ];
   const relay = (program: string, from: string, to: string, prefix: string[] = []): void =>
@@ -49,10 +70,10 @@ export function relayItems(boot: Boot, sockets: string, servers: readonly string
     const listener = `TCP-LISTEN:${port},bind=127.0.0.1,${LISTEN}`;
     relay("kubeprism", listener, "EXEC:sh /etc/balance,nofork");
   }
-  const endpoint = URL.parse(clusterEndpoint(documents));
-  if (endpoint !== null && isTunnelHost(hostOf(endpoint))) {
-    items.push(addressItem(`${hostOf(endpoint)}/128`, "lo"));
-    relay("endpoint", `TCP6-LISTEN:${endpoint.port},ipv6only,${LISTEN}`, api);
+  const endpoint = endpointOf(boot);
+  if (endpoint.server !== undefined && boot.reachesServerBalancer) {
+    items.push(addressItem(`${endpoint.server}/128`, "lo"));
+    relay("endpoint", `TCP6-LISTEN:${endpoint.port},ipv6only,${LISTEN}`, api, WITH_CONNECTIONS);
   }
   for (const port of isControlPlane(boot) ? CONTROL_PLANE_PORTS : []) {
     relay(`port-${port}`, `TCP-LISTEN:${port},${LISTEN}`, "/dev/null");
@@ -60,8 +81,7 @@ export function relayItems(boot: Boot, sockets: string, servers: readonly string
   const { address } = boot.core.hardware;
   const own = servers.find((server) => server.startsWith(`${address}:`));
   if (own === undefined) return items;
-  const withConnections = ["unshare", "--pid", "--kill-child"];
-  relay("api", `TCP-LISTEN:${own.split(":")[1]},${LISTEN}`, api, withConnections);
+  relay("api", `TCP-LISTEN:${own.split(":")[1]},${LISTEN}`, api, WITH_CONNECTIONS);
   items.push(fileItem("/etc/connect", CONNECT));
   const listener =
     `UNIX-LISTEN:${sockets}-${address}.out,unlink-early,unlink-close=0,fork,backlog=64`;
