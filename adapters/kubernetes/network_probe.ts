@@ -10,7 +10,7 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
-import { failureOf } from "./api_errors.ts";
+import { assertSuccess, failureOf } from "./api_errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import type { Exec } from "./exec.ts";
 import { asText, asTree, asTrees, PROBE_LABELS, readPod, type Tree, valueAt } from "./objects.ts";
@@ -18,7 +18,7 @@ import {
   ANNOTATION_RUN,
   type Call,
   callWith,
-  CONTAINER_SECURITY,
+  CONTAINER_SPEC,
   deleteGroup,
   deleteObject,
   hasExpired,
@@ -75,7 +75,13 @@ export interface NetworkObjects {
 
 /** Where a pod or a Service answers, or why it does not. */
 export type Endpoint =
-  | { readonly kind: "ready"; readonly host: string; readonly port: number }
+  | {
+    readonly kind: "ready";
+    readonly host: string;
+    readonly port: number;
+    /** The address of a dual-stack pod in the second family. */
+    readonly secondHost?: string;
+  }
   | { readonly kind: "pending" | "failed"; readonly message: string };
 
 /** The attempts of one pod. */
@@ -103,6 +109,15 @@ export interface NetworkProbeCalls {
   ): Promise<readonly string[]>;
   /** Deletes the group's Services and pods, also those on the host network. */
   deleteProbeObjects(target: KubernetesTarget, group: string, options?: CallOptions): Promise<void>;
+  /**
+   * Why the API server would refuse a probe pod, by a dry run that creates nothing; empty if it
+   * would admit the pod. Throws if it does not answer.
+   */
+  findProbeRefusal(
+    target: KubernetesTarget,
+    pod: Pick<NetworkPod, "node" | "isOnHost"> & Pick<NetworkObjects, "image">,
+    options?: CallOptions,
+  ): Promise<string>;
   /** Whether a Service of the cluster's users has a node port. */
   usesNodePorts(target: KubernetesTarget, options?: CallOptions): Promise<boolean>;
 }
@@ -112,6 +127,8 @@ const LABEL_POD = "app.kubernetes.io/instance";
 const DEADLINE_SECONDS = 3_600;
 /** The time for a command's start and for its last try. */
 const EXEC_MARGIN_MS = 10_000;
+/** The statuses with which webhooks, built-in admission and admission policies deny a request. */
+const REFUSALS = [400, 403, 422];
 
 /** Creates the client. */
 export function networkProbeCalls(
@@ -139,6 +156,20 @@ export function networkProbeCalls(
         }),
       );
     },
+    findProbeRefusal: async (target, { image, ...pod }, options) => {
+      const node = await readNode(callWith(caller, target, options), pod.node);
+      const run = { group: "plan", node: pod.node, image, mark: "", pods: [], services: [] };
+      const place = { run, node, name: nameOf(run.group, "new"), stored: undefined };
+      const reply = await caller.call(target, {
+        method: "POST",
+        target: `${NAMESPACE}/pods?dryRun=All`,
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify(podOf({ ...pod, name: "new" }, place)),
+      }, options);
+      if (REFUSALS.includes(reply.status)) return failureOf(reply);
+      assertSuccess("try a probe pod", target, reply);
+      return "";
+    },
     usesNodePorts: async (target, options) =>
       (await listObjects(caller, target, "/api/v1/services?", options)).objects.some((service) =>
         valueAt(service, "metadata", "labels", LABEL_GROUP) === undefined &&
@@ -151,9 +182,14 @@ function nameOf(group: string, name: string): string {
   return `batuta-probe-${group}-${name}`;
 }
 
+async function readNode(call: Call, name: string): Promise<Tree> {
+  const node = await call("GET", `/api/v1/nodes/${encodeURIComponent(name)}`);
+  if (node === undefined) throw new CodedError("notFound", `node "${name}" is not registered`);
+  return node;
+}
+
 async function sync(call: Call, run: NetworkObjects): Promise<Map<string, Endpoint>> {
-  const node = await call("GET", `/api/v1/nodes/${encodeURIComponent(run.node)}`);
-  if (node === undefined) throw new CodedError("notFound", `node "${run.node}" is not registered`);
+  const node = await readNode(call, run.node);
   const endpoints = new Map<string, Endpoint>();
   const syncAll = async <T extends Wanted>(
     plural: string,
@@ -208,13 +244,18 @@ async function syncPod(call: Call, wanted: NetworkPod, place: Place): Promise<En
 }
 
 async function readEndpoint(call: Call, pod: Tree): Promise<Endpoint> {
-  const { phase, podIP, message: cause } = asTree(pod.status);
+  const { phase, podIP, podIPs, message: cause } = asTree(pod.status);
   const [{ kind, message = "" } = {}] = await readResults(call, pod, [{}]);
   if (kind === "failed" || phase === "Failed") {
     return { kind: "failed", message: asText(cause) || message };
   }
   return kind === "passed" && asText(podIP) !== ""
-    ? { kind: "ready", host: asText(podIP), port: PROBE_PORT }
+    ? {
+      kind: "ready",
+      host: asText(podIP),
+      port: PROBE_PORT,
+      secondHost: asText(asTrees(podIPs)[1]?.ip),
+    }
     : { kind: "pending", message: message || "the probe pod has no address" };
 }
 
@@ -278,7 +319,7 @@ function podOf({ node, usesNodeDns, isOnHost }: NetworkPod, place: Place): Tree 
         imagePullPolicy: "IfNotPresent",
         command: isOnHost ? IDLE_COMMAND : serverCommand(),
         terminationMessagePolicy: "FallbackToLogsOnError",
-        securityContext: { ...CONTAINER_SECURITY, readOnlyRootFilesystem: true },
+        ...CONTAINER_SPEC,
       }],
     },
   };

@@ -21,19 +21,32 @@ export const ANNOTATION_RUN = "batuta.altlinux.org/run";
 /** Groups the objects that test one machine. */
 export const LABEL_GROUP = "batuta.altlinux.org/probe";
 
-/** Without a priority or resource requests, the kubelet preempts no other pod for it. */
+/**
+ * Meets the restricted Pod Security profile, unless a pod adds the host network. Without a
+ * priority, the kubelet preempts no other pod for it.
+ */
 export const POD_SPEC = {
   restartPolicy: "Never",
   terminationGracePeriodSeconds: 0,
   automountServiceAccountToken: false,
   enableServiceLinks: false,
   tolerations: [{ operator: "Exists" }],
-  securityContext: { runAsUser: 65_535, runAsNonRoot: true },
+  securityContext: {
+    runAsUser: 65_535,
+    runAsGroup: 65_535,
+    runAsNonRoot: true,
+    seccompProfile: { type: "RuntimeDefault" },
+  },
 } as const;
 
-export const CONTAINER_SECURITY = {
-  allowPrivilegeEscalation: false,
-  capabilities: { drop: ["ALL"] },
+/** Policies demand requests and limits. With requests of zero, a fully booked node admits the pod. */
+export const CONTAINER_SPEC = {
+  resources: { requests: { cpu: "0", memory: "0" }, limits: { cpu: "500m", memory: "128Mi" } },
+  securityContext: {
+    allowPrivilegeEscalation: false,
+    capabilities: { drop: ["ALL"] },
+    readOnlyRootFilesystem: true,
+  },
 } as const;
 
 /** Returns `undefined` if the object is missing, or exists already. Throws for other failures. */

@@ -13,7 +13,7 @@ import {
   ANNOTATION_RUN,
   type Call,
   callWith,
-  CONTAINER_SECURITY,
+  CONTAINER_SPEC,
   deleteObject,
   LABEL_GROUP,
   NAMESPACE,
@@ -135,7 +135,7 @@ function manifestOf({ name, group, node, mark, containers }: ProbePod): unknown 
         ...connectsTo && {
           readinessProbe: { tcpSocket: connectsTo, periodSeconds: 1, timeoutSeconds: 3 },
         },
-        securityContext: CONTAINER_SECURITY,
+        ...CONTAINER_SPEC,
       })),
     },
   };

@@ -648,7 +648,7 @@ export interface Schemas {
   "batuta.AddressUse": { kind: string; name: string; cluster: string; address: string; detail: string; served: boolean };
   "batuta.AdvanceMoveReply": Record<string, never>;
   "batuta.AdvanceMoveRequest": { cluster: string; moveId: string; step: "UNKNOWN" | "ABORT" | "RELEASE" | "ACTIVATE" | "FORGET" };
-  "batuta.AppliedPatchesSpec": { configSha256: string; pending?: Schemas["batuta.PatchSet"]; passed?: Schemas["batuta.PatchSet"] };
+  "batuta.AppliedPatchesSpec": { configSha256: string; pending?: Schemas["batuta.PatchSet"]; passed?: Schemas["batuta.PatchSet"]; earlier?: Schemas["batuta.PatchSet"]; hasRebooted: boolean };
   "batuta.ApplyChangesReply": { plan?: Schemas["batuta.ChangePlan"]; written: number[]; failure?: Schemas["batuta.view.v1.Problem"]; changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.ApplyChangesRequest": { changes: Schemas["batuta.view.v1.Change"][]; force: boolean; fingerprint: string };
   "batuta.AutoRevert": { state: "PENDING" | "REVERTED" | "SKIPPED"; patch?: Schemas["batuta.SuspectPatch"]; machine: string; failure: string; reason: string; time?: string };
@@ -659,18 +659,18 @@ export interface Schemas {
   "batuta.BearerToken": { clusters: string[]; description: string; rule: string };
   "batuta.BundleInfo": { name: string; createdMs: number; sizeBytes: string; images: number; talosVersions: string[]; kubernetesVersions: string[]; problem: string };
   "batuta.BundledVersion": { version: string; kubernetes: string[]; architectures: string[]; extensionSets: string[] };
-  "batuta.Canary": { machine: string; changes: string[]; regression: string };
+  "batuta.Canary": { machine: string; changes: string[]; regression: string; untested: string };
   "batuta.ChangePlan": { preview?: Schemas["batuta.view.v1.PreviewReply"]; resources: Schemas["batuta.PlannedResource"][]; hostnames: Record<string, string>; fingerprint: string };
   "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
-  "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[] };
+  "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[]; untested: Schemas["batuta.UntestedChange"][] };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
-  "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][] };
+  "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][] };
   "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number };
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
@@ -682,9 +682,9 @@ export interface Schemas {
   "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
   "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
-  "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[] };
+  "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[]; isLate: boolean; proposed?: Schemas["batuta.PatchSet"] };
   "batuta.ConfigTrial": { step: "TRIAL_STEP_DUE" | "TRIAL_STEP_SENT" | "TRIAL_STEP_SILENT" | "TRIAL_STEP_UNRESOLVED" | "TRIAL_STEP_UNDONE"; since?: string; lengthMs: number; attempt: number };
-  "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"] };
+  "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"]; changeId: string; untestedHold: string };
   "batuta.ControllerSpec": { shape: string; primary?: Schemas["batuta.ControllerSpec.Kind"]; inputs: Schemas["batuta.ControllerSpec.Input"][]; output?: Schemas["batuta.ControllerSpec.Kind"]; primaryLabel: string };
   "batuta.ControllerSpec.Input": { kind?: Schemas["batuta.ControllerSpec.Kind"]; rule: string; label: string; held: boolean };
   "batuta.ControllerSpec.Kind": { namespace: string; type: string };
@@ -734,7 +734,7 @@ export interface Schemas {
   "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
   "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][] };
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean };
-  "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][] };
+  "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
   "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean };
@@ -830,7 +830,7 @@ export interface Schemas {
   "batuta.OwnersReply": { warnings: string[] };
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
-  "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string };
+  "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string; templates: Record<string, string> };
   "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
@@ -843,7 +843,7 @@ export interface Schemas {
   "batuta.PodRestartStatusSpec": { rotation: string; phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE"; baselines: Schemas["batuta.MachineProbes"][]; restarts: Schemas["batuta.PodRestart"][]; switched?: string; reason: string; reasonCode: string; oldPods: string[]; oldPodCount: number; untestedNodes: string[] };
   "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
-  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string };
+  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; image: string; wasUnready: boolean };
   "batuta.ReadChangeRequest": { number: string };
   "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
@@ -864,7 +864,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
@@ -903,7 +903,9 @@ export interface Schemas {
   "batuta.TokenInfo": { id: string; account: string; role: string; clusters: string[]; description: string; rule: string; created?: string; expiration?: string; lastUsed?: string; expired: boolean };
   "batuta.TrialReply": { outcomes: string[]; refusal: string };
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
+  "batuta.UntestedChange": { changeId: string; message: string; hold: string };
   "batuta.UntestedMachine": { machine: string; machineSet: string; causes: string[]; isOutcome: boolean };
+  "batuta.UpgradeEvidence": { upgrade: string; machine: string; untested: string };
   "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
@@ -1074,7 +1076,7 @@ export interface Schemas {
   "specs.ClusterKubernetesManifestsStatusSpec.GroupStatus": { phase: "UNKNOWN" | "PENDING" | "PROGRESSING" | "APPLIED" | "DELETING"; mode: "UNKNOWN" | "FULL" | "ONE_TIME"; manifests: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus"]> };
   "specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus": { phase: "UNKNOWN" | "PENDING" | "APPLIED" | "DELETING"; kind: string; name: string; namespace: string; group: string };
   "specs.ClusterKubernetesNodesSpec": { nodes: string[] };
-  "specs.ClusterMachineConfigPatchesSpec": { patches: string[]; compressedPatches?: string[]; patchIds: string[]; missingVariables: string[] };
+  "specs.ClusterMachineConfigPatchesSpec": { patches: string[]; compressedPatches?: string[]; patchIds: string[]; missingVariables: string[]; templates: Record<string, string> };
   "specs.ClusterMachineConfigStatusSpec": { clusterMachineConfigVersion: string; clusterMachineConfigSha256: string; lastConfigError: string; talosVersion: string; schematicId: string; redactedCurrentMachineConfig: string; compressedRedactedMachineConfig?: string; preRebootBootId: string; appliedHighPriorityConfigHash: string; imageFactoryHost: string; appliedInBoot?: string; applyingSha256: string; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; trial?: Schemas["batuta.ConfigTrial"]; lastChange?: Schemas["batuta.LastConfigChange"]; importCheck?: Schemas["batuta.ImportCheck"]; removal?: Schemas["batuta.MachineRemoval"]; disruptionTicket: string; isRebootUnsent: boolean; plannedTaints: string[]; setsNodeLabels: boolean; secretHashes: Record<string, string>; secretHashesSha256: string; drift?: Schemas["batuta.ConfigDrift"]; expectedSha256s: string[] };
   "specs.ClusterMachineIdentitySpec": { nodeIdentity: string; etcdMemberId: string; nodename: string; nodeIps: string[]; discoveryServiceEndpoint: string; discoveryServiceEndpoints: string[] };
   "specs.ClusterMachineRequestStatusSpec": { status: string; machineUuid: string; providerId: string; stage: "UNKNOWN" | "PENDING" | "PROVISIONING" | "PROVISIONED" | "DEPROVISIONING" | "FAILED"; error: string };

@@ -63,7 +63,9 @@ export class BarePodTable {
       return json(200, { items: [...all.filter((each) => readLabels(each)[key] === value)] });
     }
     if (plural === "services") return this.#answerService(request, name);
-    if (name === undefined) return method === "POST" ? this.#create(parseTree(body)) : undefined;
+    if (name === undefined) {
+      return method === "POST" ? this.#create(parseTree(body), query.has("dryRun")) : undefined;
+    }
     const pod = this.#pods.get(name);
     if (pod === undefined) return undefined;
     if (action === "/exec") return this.#exec(pod, query);
@@ -114,10 +116,11 @@ export class BarePodTable {
     return json(201, this.#services.get(id));
   }
 
-  #create(object: Tree): KubernetesReply {
+  #create(object: Tree, isDryRun: boolean): KubernetesReply {
     const name = asText(valueAt(object, "metadata", "name"));
     if (this.#pods.has(name)) return failure(409, "AlreadyExists", `pods "${name}" already exists`);
     if (this.refusal !== undefined) return failure(403, "Forbidden", this.refusal);
+    if (isDryRun) return json(201, object);
     const pod = { uid: crypto.randomUUID(), object, failedProbes: 0 };
     this.#pods.set(name, pod);
     return json(201, this.#render(pod));

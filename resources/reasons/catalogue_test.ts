@@ -73,7 +73,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
-    CNIMissing
+    ChangeUntested CNIMissing
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure

@@ -129,6 +129,10 @@ export const RiskReason = defineReasons({
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
     "Add the objects again or move them to another group, or acknowledge the risk.",
   ),
+  ChangeUntested: risk(
+    "No probe pod can test the change, for example because an admission policy refuses the pods.",
+    "Revert the change, or acknowledge the risk. If you remove the cause first, the next machine is tested.",
+  ),
   UnknownConfigDocument: risk(
     "The configuration has a document that is newer than this Batuta, so only the machine can check it.",
     "Upgrade Batuta, or let an Admin acknowledge the risk.",

@@ -63,6 +63,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "An installation over an old operating system waits for an acknowledgement.",
 }, {
+  key: "risks.confirmUntestedChanges",
+  value: true,
+  since: "0.5",
+  effect: "A change that no probe pod could test waits for an acknowledgement.",
+}, {
   key: "risks.strictSettings",
   value: true,
   since: "0.5",

@@ -50,6 +50,11 @@ export const RISKS = section({
     "An installation over an old operating system waits for an acknowledgement, and " +
       "`machine install` refuses a disk with other data.",
   ),
+  confirmUntestedChanges: flag(
+    false,
+    "A change that no probe pod could test stops after its first machine until someone " +
+      "acknowledges the risk. Otherwise the rollout continues, and the status says what is untested.",
+  ),
   rolloutWaves: flag(
     false,
     "Gives a change that needs no reboot to one worker, then to waves that double while no " +

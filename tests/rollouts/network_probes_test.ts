@@ -16,6 +16,7 @@ import {
 } from "../../controllers/safety/probes/results.ts";
 import { createProbeRunner, type ProbeAction } from "../../controllers/safety/probes/runner.ts";
 import type { ProbeNode, ProbePorts } from "../../controllers/safety/probes/subject.ts";
+import { asTrees, parseTree, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
 import { admits } from "../../lab/network/firewall.ts";
@@ -89,7 +90,16 @@ async function startCluster(refusal?: string, hasBaseline = true) {
     world.changes++;
     probes = probes.map(reopen);
   };
-  return { pods, world, others, run, configure, cleanUp: () => runner.cleanUp(subject, signal) };
+  return {
+    pods,
+    world,
+    subject,
+    ports,
+    others,
+    run,
+    configure,
+    cleanUp: () => runner.cleanUp(subject, signal),
+  };
 }
 
 const closing = (protocol: string, ports: string): string =>
@@ -193,4 +203,62 @@ Deno.test("a node that loses the logs of its pods fails", async () => {
   const { pods, run } = await startCluster();
   pods.network.hidesLogs.add("a");
   match(describeFailure(await run("result")), /log is lost: it is empty/);
+});
+
+function listPods(pods: BarePodTable): readonly Tree[] {
+  const query = new URLSearchParams({ labelSelector: "app.kubernetes.io/name=batuta-probe" });
+  const path = "/api/v1/namespaces/kube-system/pods";
+  const reply = pods.answer({ method: "GET", path, query, body: "", user: undefined });
+  return asTrees(parseTree(String(reply?.body)).items);
+}
+
+Deno.test("the probes keep the image of their baseline through an upgrade", async () => {
+  const { pods, subject, run } = await startCluster();
+  subject.image = "registry.example/kubelet:2";
+  await run("result");
+  const images = listPods(pods).map((pod) => asTrees(valueAt(pod, "spec", "containers"))[0]?.image);
+  deepStrictEqual([...new Set(images)], ["registry.example/kubelet:1"]);
+});
+
+Deno.test("a dry run finds a refusal, and creates no pod", async () => {
+  const { pods, ports, subject: { cluster, image } } = await startCluster(undefined, false);
+  const ask = () => ports.kubernetes.findProbeRefusal(cluster, { node: "a", image });
+  deepStrictEqual([await ask(), pods.size], ["", 0]);
+  pods.refusal = "denied by a policy";
+  match(await ask(), /403: denied by a policy/);
+});
+
+Deno.test("a dual-stack cluster is probed in both address families, or the second is untested", async () => {
+  for (const secondHost of ["", "fd00::2"]) {
+    const { ports, subject } = await startCluster(undefined, false);
+    const podSubnets = ["10.244.0.0/16", "fd00::/56"];
+    const config = JSON.stringify({ version: "v1alpha1", cluster: { network: { podSubnets } } });
+    const dual = { ...subject, documents: parseDocuments(config) };
+    const hosts: string[] = [];
+    const kubernetes: ProbePorts["kubernetes"] = {
+      ...ports.kubernetes,
+      syncProbeObjects: (_, { pods }) =>
+        Promise.resolve(
+          new Map(
+            pods.map((
+              { name },
+            ) => [name, { kind: "ready", host: "10.244.0.2", port: 1, secondHost }]),
+          ),
+        ),
+      runInProbePod: (_, { attempts }) => {
+        hosts.push(...attempts.map(({ host }) => host));
+        return Promise.resolve([]);
+      },
+    };
+    const listed = (await listNetworkProbes(ports, dual, signal))
+      .filter(({ peer, test }) => peer === "b" && ["pod", "second-family"].includes(test));
+    const probes = await createProbeRunner({ ...ports, kubernetes }, "test")
+      .run({ kind: "baseline", probes: listed, run: "" }, dual, signal);
+    deepStrictEqual(
+      [hosts, probes.filter(isUntested).map(({ message }) => message)],
+      secondHost
+        ? [["10.244.0.2", "fd00::2"], []]
+        : [["10.244.0.2"], ["the pod on b has no address in the second address family"]],
+    );
+  }
 });

@@ -46,6 +46,8 @@ import {
   WATCHED_MS,
 } from "../../safety/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
+import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
+import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import {
   type Recheck,
@@ -72,6 +74,7 @@ const INPUTS = {
   pullStatus: one(ImagePullStatus),
   recheck: RECHECK_SOURCES,
   acceptance: CLUSTER_ACCEPTANCE,
+  probeStatus: one(ClusterProbeStatus),
 };
 
 interface Facts
@@ -216,8 +219,15 @@ function planKubernetesRollout(
       knownVersions: known.length === 0 ? [] : [...new Set([...known, wanted])],
     });
   }
+  const risks = [
+    ...findKubernetesDowngrade(before, wanted),
+    ...findUntestedUpgrade(
+      nameUpgrade("Kubernetes", before.version, wanted),
+      facts.probeStatus?.spec,
+    ),
+  ];
   const hold = clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
-    findRiskHold(findKubernetesDowngrade(before, wanted), facts.acceptance) ??
+    findRiskHold(risks, facts.acceptance) ??
     findHold(facts.maintenance?.spec, nowMs)?.blocker;
   const { rollout, needsChecks } = advanceRollout(before, {
     wanted,

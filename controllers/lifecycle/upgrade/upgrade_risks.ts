@@ -12,6 +12,7 @@ import {
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
@@ -22,6 +23,7 @@ import {
   imageRisksOf,
   readNextSchematic,
 } from "../../safety/risk/image_change.ts";
+import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
 import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import type { SchematicReader } from "../../safety/risk/schematic_texts.ts";
 import { identify, isSameImage } from "../../config/image/system_image.ts";
@@ -31,6 +33,7 @@ import type { UpgradeFacts } from "./upgrade_facts.ts";
 export const UPGRADE_RISK_INPUTS = {
   acceptance: ACCEPTANCE,
   versions: quiet(parent(TalosUpgradeStatus, LABEL_CLUSTER)),
+  probeStatus: quiet(parent(ClusterProbeStatus, LABEL_CLUSTER)),
   imageSources: IMAGE_RISK_SOURCES,
 };
 
@@ -39,7 +42,7 @@ const NO_RISKS = { image: [], hold: undefined };
 /** Reads what the checks need, unless the machine runs the desired image or is getting it. */
 export async function prepareRiskCheck(
   machine: Resource<typeof ClusterMachine>,
-  { current, wanted, seen, isTooOld, acceptance, versions }:
+  { current, wanted, seen, isTooOld, acceptance, versions, probeStatus }:
     & Pick<UpgradeFacts, "current" | "wanted" | "seen" | "isTooOld">
     & FactsOf<typeof UPGRADE_RISK_INPUTS>,
   { reader, read, installImages, signal }: {
@@ -69,6 +72,8 @@ export async function prepareRiskCheck(
       ? []
       : imageRisksOf(machine.metadata.id, facts, next, installImages);
     const downgrade = current ? findTalosDowngrade(current.spec, wanted, versions?.spec) : [];
-    return { image, hold: findRiskHold([...image, ...downgrade], acceptance) };
+    const upgrade = nameUpgrade("Talos", installed?.version, wanted.version);
+    const untested = findUntestedUpgrade(upgrade, probeStatus?.spec, machine.metadata.id);
+    return { image, hold: findRiskHold([...image, ...downgrade, ...untested], acceptance) };
   };
 }

@@ -14,6 +14,7 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { ConfigVerification } from "../../../resources/config/config_verification.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 import type { Verdict } from "./stabilization.ts";
@@ -57,6 +58,9 @@ export const ADMISSION = derived({
   if (spec.phase === Phase.PASSED) return {};
   const settings = nameSettings(spec.changes.length > 0 ? spec.changes : deferred);
   if (spec.phase === Phase.WAITING_FOR_CANARY) {
+    if (spec.untestedHold !== "") {
+      return { canaryWait: RiskReason.ChangeUntested(spec.untestedHold) };
+    }
     const { ChangeFailedOnCanary, WaitingForCanary } = RolloutReason;
     return {
       canaryWait: spec.reason === ""

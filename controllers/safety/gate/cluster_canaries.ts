@@ -11,40 +11,49 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, many, one, outside, quiet } from "../../../lib/cosi/inputs.ts";
+import { derived, type FactsOf, many, one, outside, quiet } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
-  type Canary,
   ConfigVerificationSpec_Phase as Phase,
   Probe_Result as Result,
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterCanaries,
   ConfigVerification,
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { keyOf, openChanges, overlaps, targetOf } from "../probes/deferred.ts";
-import { isUntested } from "../probes/results.ts";
+import { CONFIRMS_UNTESTED } from "../risk/untested.ts";
+import { CLUSTER_ACCEPTANCE } from "../risk_decision.ts";
+import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
 import { Rank } from "./verification_facts.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
-type Entry = Pick<Canary, "machine" | "changes"> & { readonly regression?: string };
+type Entry = Inconclusive & { readonly regression?: string };
 type Facts = FactsOf<typeof INPUTS> & { readonly nowMs: number };
 
 const INPUTS = {
   members: quiet(many(ClusterMachine, LABEL_CLUSTER)),
   verifications: many(ConfigVerification, LABEL_CLUSTER),
   current: one(ClusterCanaries),
+  acceptance: CLUSTER_ACCEPTANCE,
+  confirmsUntested: CONFIRMS_UNTESTED,
+  hasReadyNode: quiet(
+    derived(
+      { all: many(ClusterMachineStatus, LABEL_CLUSTER) },
+      ({ all }) => all.some(({ spec }) => spec.ready),
+    ),
+  ),
 };
 
 /** Limits the probe pods of unrelated changes. */
 const MAX_CANARIES = 8;
-
-/** A change goes ahead untested after this many canaries could start no pod. */
-const MAX_INCONCLUSIVE = 3;
 
 /** A control plane waits this long, in ms, so that a worker with the same change can go first. */
 const WORKER_LEAD_MS = 3_000;
@@ -76,7 +85,22 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
     (key, { regression }) =>
       targets.has(targetOf(key)) && (Boolean(regression) || !passed.has(key)),
   );
+  // One patch can give each machine another value, so a hold concerns the setting.
+  const unproven = [...wanted.difference(passed)];
+  const stillInconclusive = keepChanges(
+    inconclusive,
+    (key, { untested }) => untested ? overlaps([key], unproven) : unproven.includes(key),
+  );
+  const untested = listUntestedChanges(open, passed, stillInconclusive, facts);
+  const held = new Set(untested.filter(({ hold }) => hold !== "").map(({ changeId }) => changeId));
   const isEarly = createEarlyRule(facts);
+  // The machine that has the untested change is the first to get its correction.
+  const isHeld = (each: Verification): boolean =>
+    held.has(each.spec.changeId) &&
+    !stillInconclusive.some(({ machine, changes }) =>
+      machine === each.metadata.id && overlaps(changes, keysOf(each))
+    );
+  const candidates = open.filter((each) => !isEarly(each) && !isHeld(each));
   // A paused rollout keeps no pods running.
   const due = [
     ...new Set(open.filter(({ spec }) => spec.canaryRank >= Rank.MayChangeNow).flatMap(keysOf)),
@@ -88,10 +112,11 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
   return {
     kind: "write",
     spec: {
-      canaries: selectCanaries(open.filter((each) => !isEarly(each)), passed, failed, facts),
+      canaries: selectCanaries(candidates, passed, failed, facts),
       passed: [...passed].sort(),
       failed,
-      inconclusive: keepChanges(inconclusive, (key) => wanted.has(key) && !passed.has(key)),
+      inconclusive: stillInconclusive,
+      untested,
       watched,
     },
     ...open.some(isEarly) && { retryAfterMs: WORKER_LEAD_MS },
@@ -142,11 +167,10 @@ function isSameChange(one: Verification, other: Verification): boolean {
  * probe that had no baseline and failed. Neither does one that could start no pod, such as a full
  * node, nor one that has failed first: any new pod may have repaired it.
  */
-function judgeCanaries(
-  { verifications, current }: Facts,
-): { proven: string[]; inconclusive: Entry[] } {
+function judgeCanaries(facts: Facts): { proven: string[]; inconclusive: Inconclusive[] } {
+  const { verifications, current } = facts;
   const proven: string[] = [];
-  const inconclusive: Entry[] = [...current?.spec.inconclusive ?? []];
+  let inconclusive: Inconclusive[] = [...current?.spec.inconclusive ?? []];
   for (const each of verifications) {
     const { phase, probes, bootToEnd } = each.spec;
     const entry = entryOf(each, current?.spec.canaries);
@@ -159,16 +183,9 @@ function judgeCanaries(
       !needsReboot || bootToEnd !== ""
     )
       .map(keyOf).filter((key) => entry.changes.includes(key) && !failed.includes(key));
-    const lacksPods = probes.filter(isUntested).some(({ kind, test, result }) =>
-      kind === "container" || test === "new-pod" || result === Result.UNKNOWN
-    );
-    if (lacksPods) inconclusive.push({ machine: entry.machine, changes });
-    proven.push(
-      ...changes.filter((key) =>
-        !lacksPods ||
-        inconclusive.filter((entry) => entry.changes.includes(key)).length >= MAX_INCONCLUSIVE
-      ),
-    );
+    const judged = judgeEvidence(each, changes, inconclusive, facts);
+    proven.push(...judged.proven);
+    inconclusive = judged.inconclusive;
   }
   return { proven, inconclusive };
 }

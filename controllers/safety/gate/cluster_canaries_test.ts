@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
@@ -12,6 +12,7 @@ import {
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { planCanaries } from "./cluster_canaries.ts";
+import type { UntestedFacts } from "./untested_changes.ts";
 import { Rank } from "./verification_facts.ts";
 
 const CHANGE = { id: "a", before: "1", after: "2" };
@@ -20,22 +21,38 @@ const FAILED = { phase: Phase.VERIFYING, canaryRank: Rank.FailsWithSlot, hasFail
 const ROLLED_BACK = { ...PASSED, changes: [{ ...CHANGE, after: "1" }] };
 
 /** Plans a cluster again and again. The names of control planes start with "c". */
-function startCluster() {
+function startCluster(more: Partial<UntestedFacts> = {}) {
   let current = fakeResource(ClusterCanaries, "one", {});
-  return (machines: Record<string, object>) => {
+  return (machines: Record<string, object>, acknowledged: string[] = []) => {
+    const acceptance = { cluster: "one", acknowledged, requiresAcknowledgement: false };
+    const facts = {
+      members: [],
+      nowMs: 0,
+      acceptance,
+      confirmsUntested: true,
+      hasReadyNode: true,
+      ...more,
+    };
     const verifications = Object.entries(machines).map(([id, spec]) => {
       const isWorker = id.startsWith("w");
       const canaryRank = isWorker ? Rank.BestWithoutSlot : Rank.MayChangeNow;
-      return fakeResource(ConfigVerification, id, { changes: [CHANGE], canaryRank, ...spec }, {
+      return fakeResource(ConfigVerification, id, {
+        changes: [CHANGE],
+        changeId: "a=2",
+        canaryRank,
+        ...spec,
+      }, {
         labels: isWorker ? {} : { [LABEL_CONTROL_PLANE_ROLE]: "" },
       });
     });
     // Its own write triggers the controller again.
     for (let round = 0; round < 2; round++) {
-      const plan = planCanaries({ members: [], verifications, current, nowMs: 0 });
+      const plan = planCanaries({ ...facts, verifications, current });
       current = fakeResource(ClusterCanaries, "one", plan.kind === "write" ? plan.spec : {});
     }
-    const { canaries, passed, watched } = current.spec;
+    const { canaries, passed, watched, untested } = current.spec;
+    const hold = untested.find(({ hold }) => hold !== "")?.hold;
+    if (hold !== undefined && canaries.length === 0) return hold;
     return passed.length > 0
       ? `passed, watching ${watched}`
       : canaries.map(({ machine }) => machine).join();
@@ -85,8 +102,8 @@ Deno.test("a setting with another value on each machine has one canary at a time
   deepStrictEqual(startCluster()({ c: { changes: [{ ...CHANGE, after: "3" }] }, w: {} }), "w");
 });
 
-Deno.test("a change goes ahead untested after three canaries could start no pod", () => {
-  const plan = startCluster();
+Deno.test("an older server goes ahead untested after three canaries could start no pod", () => {
+  const plan = startCluster({ confirmsUntested: false });
   const untested = { phase: Phase.PASSED, probes: [{ test: "new-pod", baseline: Result.FAILED }] };
   deepStrictEqual([
     plan({ w1: {}, w2: {} }),
@@ -94,4 +111,80 @@ Deno.test("a change goes ahead untested after three canaries could start no pod"
     plan({ w2: untested, w3: {} }),
     plan({ w3: untested, w4: {} }),
   ], ["w1", "w2", "w3", "passed, watching "]);
+});
+
+const NO_BASELINE = { baseline: Result.FAILED, message: "denied" };
+const TESTED = { baseline: Result.PASSED, result: Result.PASSED };
+const DENIED = { ...PASSED, probes: [{ test: "new-pod", ...NO_BASELINE }] };
+
+function riskIdOf(hold: string): string {
+  return /risk acknowledge (one-\w+)/.exec(hold)?.[1] ?? "";
+}
+
+/** The outcome for "w2" after the canary "w1" has passed with these probes. */
+function afterCanary(probes: readonly object[], more: Partial<UntestedFacts> = {}): string {
+  const plan = startCluster(more);
+  plan({ w1: {}, w2: {} });
+  return plan({ w1: { ...PASSED, probes }, w2: {} });
+}
+
+Deno.test("an untested change waits after its first machine until it is accepted", () => {
+  const plan = startCluster();
+  plan({ w1: {}, w2: {}, w3: {} });
+  const hold = plan({ w1: DENIED, w2: {}, w3: {} });
+  match(hold, /^no pod could test the change of a on w1: denied; revert the change, or run /);
+  const accepted = [riskIdOf(hold)];
+  deepStrictEqual([
+    plan({ w2: {}, w3: {} }),
+    plan({ w2: {}, w3: {} }, accepted),
+    plan({ w2: DENIED, w3: {} }, accepted),
+  ], [hold, "w2", "passed, watching w2"]);
+});
+
+Deno.test("an acceptance works in advance, and only for its own change", () => {
+  const id = riskIdOf(afterCanary(DENIED.probes));
+  const resultOf = (changeId: string): string => {
+    const plan = startCluster();
+    plan({ w1: { changeId }, w2: { changeId } }, [id]);
+    return plan({ w1: { ...DENIED, changeId }, w2: { changeId } }, [id]);
+  };
+  deepStrictEqual(resultOf("a=2"), "passed, watching w1");
+  match(resultOf("a=3"), /^no pod could test/);
+  notStrictEqual(riskIdOf(resultOf("a=3")), id);
+});
+
+Deno.test("an untested change holds other values of its setting, but not its correction", () => {
+  const plan = startCluster();
+  const other = { changes: [{ ...CHANGE, after: "3" }], changeId: "a=3" };
+  plan({ w1: {}, w2: other });
+  match(plan({ w1: DENIED, w2: other }), /^no pod could test/);
+  const corrected = { ...other, changes: [{ id: "a", before: "2", after: "3" }] };
+  deepStrictEqual(plan({ w1: corrected, w2: other }), "w1");
+  deepStrictEqual(plan({ w1: { ...corrected, ...PASSED }, w2: other }), "w2");
+});
+
+Deno.test("a change is untested without a new pod, a peer, or a result after an outage", () => {
+  const newPod = { test: "new-pod", ...TESTED };
+  const lostPeer = { test: "pod", peer: "b", ...NO_BASELINE, result: Result.UNKNOWN };
+  const isHeld = (...probes: object[]) => afterCanary(probes).startsWith("no pod could test");
+  deepStrictEqual([
+    isHeld(newPod, lostPeer),
+    isHeld(newPod, { test: "pod", ...NO_BASELINE }),
+    isHeld(newPod, { test: "name", ...NO_BASELINE, result: Result.UNKNOWN }),
+    isHeld({ kind: "container", ...NO_BASELINE }),
+  ], [true, true, true, true]);
+  deepStrictEqual([
+    isHeld(newPod, lostPeer, { test: "pod", peer: "c", ...TESTED }),
+    isHeld(newPod, { kind: "container", ...NO_BASELINE }),
+    isHeld(newPod, { test: "name", ...NO_BASELINE }),
+    isHeld(),
+  ], [false, false, false, false]);
+});
+
+Deno.test("an unready canary proves nothing, unless the cluster has no ready node", () => {
+  const probes = [{ test: "new-pod", ...NO_BASELINE, wasUnready: true }];
+  deepStrictEqual(
+    [true, false].map((hasReadyNode) => afterCanary(probes, { hasReadyNode })),
+    ["w2", "passed, watching w1"],
+  );
 });

@@ -45,6 +45,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { isKubernetesUpgrading, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
@@ -59,7 +60,7 @@ import { SLOT_STATE } from "../guards/slot_state.ts";
 import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { isDispensable, isFirstOfSet } from "../probes/deferred.ts";
-import { listNetworkProbes, untestedNetwork } from "../probes/network_tests.ts";
+import { listNetworkProbes, unreadyNetwork } from "../probes/network_tests.ts";
 import { listProbes } from "../probes/probes.ts";
 import { progressOf } from "./progress.ts";
 import { hasFailed, withoutSkipped } from "../probes/results.ts";
@@ -88,6 +89,10 @@ const INPUTS = {
   live: LIVE_STATUS,
   boot: BOOT,
   failedSha256: derived({ own: one(HealthGateFailure) }, ({ own }) => own?.spec.configSha256),
+  isRollback: derived(
+    { own: one(ConfigRollback) },
+    ({ own }) => own?.spec.restored !== undefined && !own.spec.isComplete,
+  ),
   isFirstOfSet: quiet(
     derived(
       { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },
@@ -264,7 +269,7 @@ async function list(
   const inPods = !kinds.includes("network")
     ? []
     : baseline === Result.UNKNOWN || isSilent || tolerated.includes("node")
-    ? [untestedNetwork("the node was not ready before the change")]
+    ? [unreadyNetwork("the change")]
     : await listNetworkProbes(ports, subject, subject.signal);
   return withoutSkipped(
     [...onHost.map((probe) => ({ ...probe, baseline })), ...inPods],

@@ -13,10 +13,14 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { type FactsOf, lookup, many, one, quiet, unread } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import {
+  ConfigVerificationSpec_Phase as Phase,
   type UntestedMachine,
   UntestedMachineSchema,
+  type UpgradeEvidence,
+  UpgradeEvidenceSchema,
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -30,7 +34,8 @@ import {
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { OUTCOME_CHECKS } from "../evidence/checks.ts";
-import { isUntested, lacksBaseline } from "../probes/results.ts";
+import { findUntested, isUntested, lacksBaseline } from "../probes/results.ts";
+import { OPEN_UPGRADES } from "../risk/untested_upgrades.ts";
 
 const INPUTS = {
   changes: many(ConfigVerification, LABEL_CLUSTER),
@@ -41,10 +46,12 @@ const INPUTS = {
   // A machine's status changes while it holds a slot.
   statuses: unread(many(ClusterMachineStatus, LABEL_CLUSTER)),
   current: quiet(one(ClusterProbeStatus)),
+  upgrades: quiet(OPEN_UPGRADES),
 };
 
 interface Facts
-  extends Pick<FactsOf<typeof INPUTS>, "changes" | "reboots" | "disruptions" | "current"> {
+  extends
+    Pick<FactsOf<typeof INPUTS>, "changes" | "reboots" | "disruptions" | "current" | "upgrades"> {
   readonly slots: readonly Resource<typeof MachineSetSlots>[];
   /** The machines of the stored entries that are no longer in the cluster. */
   readonly gone: readonly string[];
@@ -80,9 +87,41 @@ export function planProbeStatus(facts: Facts): Plan<typeof ClusterProbeStatus> {
       findUntestedOutcomes(set, facts) ?? [],
     ].flat()
   ).filter(({ causes }) => causes.length > 0);
-  return untested.length === 0
+  const upgrades = listUpgradeEvidence(facts);
+  return untested.length === 0 && upgrades.length === 0
     ? { kind: "destroy", reason: "all checks could run" }
-    : { kind: "write", spec: { untested } };
+    : { kind: "write", spec: { untested, upgrades } };
+}
+
+/** One machine that has passed its probes is enough for an upgrade, whatever happens on others. */
+function listUpgradeEvidence(
+  { upgrades: { talos, kubernetes }, changes, reboots, disruptions, current }: Facts,
+): UpgradeEvidence[] {
+  const upgrading = disruptions.filter(({ spec }) => spec.purpose === Purpose.UPGRADE)
+    .map(({ spec }) => spec.id);
+  const tests = [
+    [talos, reboots.filter(({ spec }) => upgrading.includes(spec.disruption))],
+    [kubernetes, changes.filter(({ spec }) => spec.changes.some(({ isOrdered }) => isOrdered))],
+  ] as const;
+  return tests.flatMap(([upgrade, verifications]) => {
+    if (upgrade === undefined) return [];
+    const found = verifications.flatMap(
+      ({ metadata: { id: machine }, spec: { phase, probes } }) => {
+        const gap = findUntested(probes);
+        const hasPods = probes.some(({ kind, test }) => kind === "container" || test !== "");
+        const isKnown = gap === undefined
+          ? hasPods && phase === Phase.PASSED
+          : !gap.wasUnready && !probes.some(lacksBaseline);
+        const untested = gap?.message ?? "";
+        return isKnown ? create(UpgradeEvidenceSchema, { upgrade, machine, untested }) : [];
+      },
+    );
+    const all = [
+      ...current?.spec.upgrades.filter((each) => each.upgrade === upgrade) ?? [],
+      ...found,
+    ];
+    return all.find(({ untested }) => untested === "") ?? all[0] ?? [];
+  });
 }
 
 /** The best results come first. A set's entry stays until pods test one of its machines again. */

@@ -2,15 +2,22 @@
 
 import { deepStrictEqual, match } from "node:assert/strict";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  ConfigVerificationSpec_Phase as Phase,
+  Probe_Result as Result,
+} from "../../../proto/gen/batuta/verification_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
   ClusterProbeStatus,
   ConfigVerification,
+  RebootVerification,
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { OUTCOME_CHECKS } from "../evidence/checks.ts";
-import { untestedNetwork } from "../probes/network_tests.ts";
+import { unreadyNetwork, untestedNetwork } from "../probes/network_tests.ts";
+import { findUntestedUpgrade, nameUpgrade } from "../risk/untested_upgrades.ts";
 import { planProbeStatus } from "./probe_status.ts";
 
 type Facts = Parameters<typeof planProbeStatus>[0];
@@ -20,7 +27,7 @@ function follow(): (facts: Partial<Facts>) => string[] {
   let current: Facts["current"];
   const slots = [fakeResource(MachineSetSlots, "workers", {})];
   return (facts) => {
-    const none = { changes: [], reboots: [], disruptions: [], gone: [] };
+    const none = { changes: [], reboots: [], disruptions: [], gone: [], upgrades: {} };
     const plan = planProbeStatus({ ...none, slots, current, ...facts });
     current = plan.kind === "write" ? fakeResource(ClusterProbeStatus, "c", plan.spec) : undefined;
     return current?.spec.untested.map(({ machine, causes }) => `${machine}: ${causes}`) ?? [];
@@ -53,4 +60,43 @@ Deno.test("untested probes outlast their change, and outcome checks that could r
   const expected = ["a: the pod network: no CNI"];
   deepStrictEqual(plan({ changes: [change] }), expected);
   deepStrictEqual(plan(slotOf("a", OUTCOME_CHECKS)), expected);
+});
+
+Deno.test("an upgrade is a risk for further machines until pods have tested it on one", () => {
+  const talos = "Talos 1.14.0";
+  let current: Facts["current"];
+  const risksAfter = (machine: string, probe: object, next: string, from = "1.13.0"): string => {
+    const plan = planProbeStatus({
+      ...{ changes: [], slots: [], gone: [], current, upgrades: { talos } },
+      reboots: [
+        fakeResource(RebootVerification, machine, {
+          phase: Phase.PASSED,
+          disruption: "1",
+          probes: [probe],
+        }),
+      ],
+      disruptions: [
+        fakeResource(MachineDisruption, machine, { id: "1", purpose: DisruptionPurpose.UPGRADE }),
+      ],
+    });
+    current = plan.kind === "write" ? fakeResource(ClusterProbeStatus, "c", plan.spec) : undefined;
+    return findUntestedUpgrade(nameUpgrade("Talos", from, "1.14.0"), current?.spec, next)
+      .map(({ reason }) => reason.message).join();
+  };
+  const denied = untestedNetwork("denied");
+  deepStrictEqual([
+    risksAfter("a", unreadyNetwork("the reboot"), "b"),
+    risksAfter("b", denied, "b"),
+    risksAfter("b", denied, "c"),
+    risksAfter("b", denied, "c", "1.14.1"),
+    risksAfter("c", { test: "new-pod", baseline: Result.PASSED, result: Result.PASSED }, "d"),
+    risksAfter("d", denied, "e"),
+  ], [
+    "",
+    "",
+    `no pod could test the upgrade to ${talos} on b: the pod network: denied`,
+    "",
+    "",
+    "",
+  ]);
 });

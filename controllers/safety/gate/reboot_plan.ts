@@ -28,7 +28,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import type { Admission } from "./admission.ts";
 import { runningSettings, runsPods } from "../probes/deferred.ts";
-import { untestedNetwork } from "../probes/network_tests.ts";
+import { unreadyNetwork } from "../probes/network_tests.ts";
 import {
   describeOpen,
   hasFailed,
@@ -137,7 +137,7 @@ function begin({ metadata }: Member, reboot: MachineDisruptionSpec, facts: Reboo
   }
   if (facts.isReady === false || reboot.isBroken) {
     return {
-      spec: { ...spec, probes: [untestedNetwork("the node was not ready before the reboot")] },
+      spec: { ...spec, probes: [unreadyNetwork("the reboot")] },
     };
   }
   return { spec: { ...spec, phase: Phase.BASELINE, hasObjects: true }, action: { kind: "list" } };

@@ -111,7 +111,7 @@ function findCanaryWait(
   spec: Spec,
   untested: readonly string[],
   facts: VerificationFacts,
-): Pick<Spec, "canary" | "reason"> | undefined {
+): Pick<Spec, "canary" | "reason"> & { untestedHold?: string } | undefined {
   const { canaries = [], failed = [] } = facts.canaries?.spec ?? {};
   const keys = openChanges(spec).map(keyOf);
   const failures = failed.filter(({ machine, changes }) =>
@@ -130,6 +130,9 @@ function findCanaryWait(
   const broken = failures.find(({ regression }) => regression !== "");
   if (broken !== undefined) return { canary: broken.machine, reason: broken.regression };
   if (untested.length === 0) return undefined;
+  const { hold } = facts.canaries?.spec.untested.find((each) => each.changeId === spec.changeId) ??
+    {};
+  if (hold) return { canary: "", reason: "", untestedHold: hold };
   const [earlier] = LABEL_CONTROL_PLANE_ROLE in labels ? failures : [];
   return earlier === undefined ? { canary: "", reason: "" } : {
     canary: earlier.machine,

@@ -50,6 +50,8 @@ export interface VerificationFacts extends VerificationInputs {
   readonly regression?: { readonly text: string; readonly isSettled: boolean } | undefined;
   /** The hash of the configuration with which the machine has failed the health gate. */
   readonly failedSha256?: string | undefined;
+  /** The server gives the machine its earlier patches back. */
+  readonly isRollback?: boolean;
   readonly isFirstOfSet?: boolean;
   readonly isKubernetesUpgrading?: boolean;
   readonly nowMs: number;

@@ -19,7 +19,7 @@ import {
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
-import { hashOf } from "../probes/deferred.ts";
+import { changeIdOf, hashOf } from "../probes/deferred.ts";
 import { reopen } from "../probes/results.ts";
 import { type Progress, progressOf } from "./progress.ts";
 import { isTalosReady } from "./return_plan.ts";
@@ -76,6 +76,8 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
     configSha256: sha256,
     canaryRank: rankOf(machine, facts),
     canary: "",
+    untestedHold: "",
+    ...deferred.length > 0 && { changeId: facts.isRollback ? "" : changeIdOf(deferred) },
     hasObjects: stored?.hasObjects === true,
     hasFailed: hasFailedWith(progress, facts),
     regression: "",

@@ -228,6 +228,9 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
     const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
     const result = planCanaries({
       members: [],
+      acceptance: { cluster: "one", acknowledged: [], requiresAcknowledgement: true },
+      confirmsUntested: true,
+      hasReadyNode: true,
       verifications: [
         fakeResource(ConfigVerification, "c", {
           ...create(ConfigVerification.schema, first),
@@ -274,4 +277,15 @@ Deno.test("a machine that does not get healthy tries a container, if its kubelet
     [],
     [],
   ]);
+});
+
+Deno.test("a machine waits with the risk of its untested change, but not for a rollback", () => {
+  const { changeId = "" } = startMachine().settle(BASE, MIRROR) ?? {};
+  const canaries = fakeResource(ClusterCanaries, "c", { untested: [{ changeId, hold: "denied" }] });
+  const holds = [
+    startMachine({ canaries }).settle(BASE, MIRROR),
+    startMachine({ canaries }).settle(BASE, MIRROR.replace("http://b", "http://c")),
+    startMachine({ canaries, isRollback: true }).settle(BASE, MIRROR),
+  ].map((spec) => spec?.untestedHold);
+  deepStrictEqual(holds, ["denied", "", ""]);
 });

@@ -133,6 +133,13 @@ export function keyOf(
   return `${id} ${before} ${after}`;
 }
 
+/** Identifies what some changes set, whatever a machine has now. */
+export function changeIdOf(changes: readonly SettingChange[]): string {
+  const values = changes.filter(({ effect }) => !effect.isInert)
+    .map(({ id, after }) => `${id} ${after}`);
+  return hashOf(values.sort().join("\n"));
+}
+
 /** The part of a key that names the setting and its new value. */
 export function targetOf(key: string): string {
   return key.replace(/ \S+( \S+)$/, "$1");

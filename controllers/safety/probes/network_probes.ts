@@ -163,10 +163,14 @@ function syncObjects(tests: readonly Test[], round: Round): Promise<Endpoints> {
 
 /** The outcome of a test whose pods or Service are not ready. */
 function findBlocker(
-  { from, to, through }: Test,
+  { from, to, through, usesSecondFamily }: Test,
   endpoints: Endpoints,
   round: Round,
 ): Outcome | undefined {
+  const peer = to && endpoints.get(to.name);
+  if (usesSecondFamily && peer?.kind === "ready" && !peer.secondHost) {
+    return untested(`the pod on ${to?.node} has no address in the second address family`);
+  }
   const outcomes = [from, to, through].flatMap((object) => {
     const endpoint = object && endpoints.get(object.name);
     if (object === undefined || endpoint === undefined || endpoint.kind === "ready") return [];
@@ -180,10 +184,15 @@ function findBlocker(
   return outcomes.find((outcome) => outcome !== PENDING) ?? outcomes[0];
 }
 
-function attemptOf({ attempt, through, to }: Test, endpoints: Endpoints): Attempt | undefined {
+function attemptOf(test: Test, endpoints: Endpoints): Attempt | undefined {
+  const { attempt, through, to, usesSecondFamily } = test;
   const endpoint = endpoints.get((through ?? to)?.name ?? "");
   return endpoint?.kind === "ready"
-    ? { verb: "transfer", host: endpoint.host, port: endpoint.port }
+    ? {
+      verb: "transfer",
+      host: usesSecondFamily && endpoint.secondHost || endpoint.host,
+      port: endpoint.port,
+    }
     : attempt;
 }
 

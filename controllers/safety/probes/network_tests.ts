@@ -26,6 +26,8 @@ export interface NetworkTest {
   readonly to?: NetworkPod;
   readonly through?: NetworkServiceSpec;
   readonly attempt?: Attempt;
+  /** It connects to the second address of the dual-stack pod `to`. */
+  readonly usesSecondFamily?: boolean;
   /** Describes a failure. */
   readonly problem: string;
   /** What else could cause the failure. Other nodes then fail the test too. */
@@ -66,6 +68,7 @@ export async function listNetworkProbes(
     probe("network", "exec"),
     probe("network", "log"),
     ...peers.map((peer) => probe("network", "pod", "", peer)),
+    ...isDualStack(subject) ? peers.map((peer) => probe("network", "second-family", "", peer)) : [],
     ...peers.length === 0 && others.size > 0 ? [untestedNetwork("no other node is ready")] : [],
     probe("network", "api-service"),
     ...outside
@@ -92,6 +95,18 @@ export function untestedNetwork(cause: string): Probe {
     baseline: Result.FAILED,
     message,
   });
+}
+
+/** Stands for the probes of a node that could run no pod before its change or its reboot. */
+export function unreadyNetwork(before: string): Probe {
+  return { ...untestedNetwork(`the node was not ready before ${before}`), wasUnready: true };
+}
+
+function isDualStack({ documents }: ProbeSubject): boolean {
+  const subnets = documents.flatMap(({ value }) =>
+    [value.podSubnets ?? valueAt(value, "cluster", "network", "podSubnets") ?? []].flat()
+  );
+  return new Set(subnets.map((subnet) => asText(subnet).includes(":"))).size > 1;
 }
 
 /** A server that the machine uses already: the one that it joins, or else the image's registry. */
@@ -131,11 +146,8 @@ export function testOf({ test, target, peer }: Probe, node: string): NetworkTest
     case "new-node-resolver":
       return lookupTest({ name: "new-dns", node, usesNodeDns: true }, target);
     case "pod":
-      return {
-        from: old,
-        to: peerPod(peer),
-        problem: `a running pod cannot reach a pod on ${peer}`,
-      };
+    case "second-family":
+      return peerTest(old, peer, test === "second-family");
     case "api-service":
       return {
         from: old,
@@ -183,6 +195,12 @@ export function testOf({ test, target, peer }: Probe, node: string): NetworkTest
     default:
       return { from: old, problem: "a running pod runs no command" };
   }
+}
+
+function peerTest(from: NetworkPod, peer: string, usesSecondFamily: boolean): NetworkTest {
+  const family = usesSecondFamily ? " in the second address family" : "";
+  const problem = `a running pod cannot reach a pod on ${peer}${family}`;
+  return { from, to: peerPod(peer), usesSecondFamily, problem };
 }
 
 function outsideTest(from: NetworkPod, target: string): NetworkTest {

@@ -29,6 +29,22 @@ export function isUntested({ baseline }: Probe): boolean {
   return baseline === Result.FAILED;
 }
 
+/**
+ * The probe that stands for an essential test that has not run; absent if pods tested the change.
+ *
+ * A new pod must have started, and reached another node if there is one. A test that passed before
+ * the change needs a result after it. For a test with several peers, one of them is enough.
+ */
+export function findUntested(probes: readonly Probe[]): Probe | undefined {
+  const tested = probes.filter((probe) => !isUntested(probe));
+  const hasNewPod = tested.some(({ test }) => test === "new-pod");
+  return probes.filter(isUntested).find(({ kind, test, target, result }) =>
+    (test === "new-pod" || test === "pod" || kind === "container" && !hasNewPod ||
+      result === Result.UNKNOWN) &&
+    !tested.some((other) => other.kind === kind && other.test === test && other.target === target)
+  );
+}
+
 /** Whether a probe must run, or run again, after the change. */
 export function isOpen({ baseline, result }: Probe): boolean {
   return baseline === Result.PASSED

@@ -80,6 +80,8 @@ export function createProbeRunner(
       const startedMs = timers.startedMs ??= nowMs;
       const context = {
         ...subject,
+        // After an upgrade, the kubelet's new image needs a download, and may lack Perl.
+        image: probes.find(({ image }) => image !== "")?.image ?? subject.image,
         group: groupOf(subject),
         mark: hashOf(run),
         isBaseline: kind === "baseline",
@@ -104,7 +106,10 @@ export function createProbeRunner(
         timers.endedMs = nowMs;
         timers.outageMs = has(Result.UNKNOWN) ? timers.outageMs ?? nowMs : undefined;
       }
-      return probes.map((probe) => withOutcome(probe, outcomes.get(probe), kind, waitedMs));
+      return probes.map((probe) => ({
+        ...withOutcome(probe, outcomes.get(probe), kind, waitedMs),
+        ...probe.test !== "" && lacksBaseline(probe) && { image: context.image },
+      }));
     },
   };
 }

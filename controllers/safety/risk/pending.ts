@@ -15,6 +15,8 @@ import { PENDING_CONFIG_RISKS } from "../config_risk/machine_facts.ts";
 import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import { pendingPruningRisks } from "./pruning.ts";
+import { PENDING_UNTESTED } from "./untested.ts";
+import { PENDING_UNTESTED_UPGRADES } from "./untested_upgrades.ts";
 import type { LocatedRisk } from "../risk_decision.ts";
 import { PENDING_DISK_RISKS } from "./install_disk.ts";
 
@@ -37,6 +39,8 @@ export function pendingRisks(
     taints: PENDING_TAINTS,
     images: PENDING_IMAGE_RISKS,
     downgrades: PENDING_DOWNGRADES,
+    untested: PENDING_UNTESTED,
+    untestedUpgrades: PENDING_UNTESTED_UPGRADES,
     pruning: pendingPruningRisks(manifestText),
   };
 }

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/verification.proto.
  */
 export const file_batuta_verification: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEixwMKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCRITCgtoYXNfb2JqZWN0cxgKIAEoCBISCgpoYXNfZmFpbGVkGAsgASgIEhIKCnJlZ3Jlc3Npb24YDCABKAkSIQoEc2xvdBgNIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdCJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCK5AQoWUmVib290VmVyaWZpY2F0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5Db25maWdWZXJpZmljYXRpb25TcGVjLlBoYXNlEhIKCmRpc3J1cHRpb24YAiABKAkSDAoEYm9vdBgDIAEoCRIdCgZwcm9iZXMYBCADKAsyDS5iYXR1dGEuUHJvYmUSFAoMaGFzX3JlYm9vdGVkGAUgASgIEhMKC2hhc19vYmplY3RzGAYgASgIImUKDkRlZmVycmVkQ2hhbmdlEgoKAmlkGAEgASgJEg4KBmJlZm9yZRgCIAEoCRINCgVhZnRlchgDIAEoCRIUCgxuZWVkc19yZWJvb3QYBCABKAgSEgoKaXNfb3JkZXJlZBgFIAEoCCL0AQoFUHJvYmUSDAoEa2luZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSFgoOaXNfZnJvbV93b3JrZXIYAyABKAgSJgoIYmFzZWxpbmUYBCABKA4yFC5iYXR1dGEuUHJvYmUuUmVzdWx0EiQKBnJlc3VsdBgFIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSDwoHbWVzc2FnZRgGIAEoCRIMCgR0ZXN0GAcgASgJEgwKBHBlZXIYCCABKAkiOgoGUmVzdWx0EgsKB1BFTkRJTkcQABIKCgZQQVNTRUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMingEKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCRIeCgZmYWlsZWQYAyADKAsyDi5iYXR1dGEuQ2FuYXJ5EiQKDGluY29uY2x1c2l2ZRgEIAMoCzIOLmJhdHV0YS5DYW5hcnkSDwoHd2F0Y2hlZBgFIAMoCSI+CgZDYW5hcnkSDwoHbWFjaGluZRgBIAEoCRIPCgdjaGFuZ2VzGAIgAygJEhIKCnJlZ3Jlc3Npb24YAyABKAkiQwoWQ2x1c3RlclByb2JlU3RhdHVzU3BlYxIpCgh1bnRlc3RlZBgBIAMoCzIXLmJhdHV0YS5VbnRlc3RlZE1hY2hpbmUiWwoPVW50ZXN0ZWRNYWNoaW5lEg8KB21hY2hpbmUYASABKAkSEwoLbWFjaGluZV9zZXQYAiABKAkSDgoGY2F1c2VzGAMgAygJEhIKCmlzX291dGNvbWUYBCABKAhiBnByb3RvMw", [file_batuta_rollout]);
+  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi8QMKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCRITCgtoYXNfb2JqZWN0cxgKIAEoCBISCgpoYXNfZmFpbGVkGAsgASgIEhIKCnJlZ3Jlc3Npb24YDCABKAkSIQoEc2xvdBgNIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIRCgljaGFuZ2VfaWQYHiABKAkSFQoNdW50ZXN0ZWRfaG9sZBgfIAEoCSJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCK5AQoWUmVib290VmVyaWZpY2F0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5Db25maWdWZXJpZmljYXRpb25TcGVjLlBoYXNlEhIKCmRpc3J1cHRpb24YAiABKAkSDAoEYm9vdBgDIAEoCRIdCgZwcm9iZXMYBCADKAsyDS5iYXR1dGEuUHJvYmUSFAoMaGFzX3JlYm9vdGVkGAUgASgIEhMKC2hhc19vYmplY3RzGAYgASgIImUKDkRlZmVycmVkQ2hhbmdlEgoKAmlkGAEgASgJEg4KBmJlZm9yZRgCIAEoCRINCgVhZnRlchgDIAEoCRIUCgxuZWVkc19yZWJvb3QYBCABKAgSEgoKaXNfb3JkZXJlZBgFIAEoCCKYAgoFUHJvYmUSDAoEa2luZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSFgoOaXNfZnJvbV93b3JrZXIYAyABKAgSJgoIYmFzZWxpbmUYBCABKA4yFC5iYXR1dGEuUHJvYmUuUmVzdWx0EiQKBnJlc3VsdBgFIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSDwoHbWVzc2FnZRgGIAEoCRIMCgR0ZXN0GAcgASgJEgwKBHBlZXIYCCABKAkSDQoFaW1hZ2UYHiABKAkSEwoLd2FzX3VucmVhZHkYHyABKAgiOgoGUmVzdWx0EgsKB1BFTkRJTkcQABIKCgZQQVNTRUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMiyAEKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCRIeCgZmYWlsZWQYAyADKAsyDi5iYXR1dGEuQ2FuYXJ5EiQKDGluY29uY2x1c2l2ZRgEIAMoCzIOLmJhdHV0YS5DYW5hcnkSDwoHd2F0Y2hlZBgFIAMoCRIoCgh1bnRlc3RlZBgeIAMoCzIWLmJhdHV0YS5VbnRlc3RlZENoYW5nZSJCCg5VbnRlc3RlZENoYW5nZRIRCgljaGFuZ2VfaWQYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIMCgRob2xkGAMgASgJIlAKBkNhbmFyeRIPCgdtYWNoaW5lGAEgASgJEg8KB2NoYW5nZXMYAiADKAkSEgoKcmVncmVzc2lvbhgDIAEoCRIQCgh1bnRlc3RlZBgeIAEoCSJuChZDbHVzdGVyUHJvYmVTdGF0dXNTcGVjEikKCHVudGVzdGVkGAEgAygLMhcuYmF0dXRhLlVudGVzdGVkTWFjaGluZRIpCgh1cGdyYWRlcxgCIAMoCzIXLmJhdHV0YS5VcGdyYWRlRXZpZGVuY2UiRQoPVXBncmFkZUV2aWRlbmNlEg8KB3VwZ3JhZGUYASABKAkSDwoHbWFjaGluZRgCIAEoCRIQCgh1bnRlc3RlZBgDIAEoCSJbCg9VbnRlc3RlZE1hY2hpbmUSDwoHbWFjaGluZRgBIAEoCRITCgttYWNoaW5lX3NldBgCIAEoCRIOCgZjYXVzZXMYAyADKAkSEgoKaXNfb3V0Y29tZRgEIAEoCGIGcHJvdG8z", [file_batuta_rollout]);
 
 /**
  * The test of a machine's configuration changes.
@@ -112,6 +112,21 @@ export type ConfigVerificationSpec = Message<"batuta.ConfigVerificationSpec"> & 
    * @generated from field: batuta.MachineSlot slot = 13;
    */
   slot?: MachineSlot | undefined;
+
+  /**
+   * Identifies the new values of the changed settings, to which a user's acceptance of an untested
+   * change is bound. Empty for a rollback, which needs none.
+   *
+   * @generated from field: string change_id = 30;
+   */
+  changeId: string;
+
+  /**
+   * Set while the machine waits for that acceptance: the cause, and what to do.
+   *
+   * @generated from field: string untested_hold = 31;
+   */
+  untestedHold: string;
 };
 
 /**
@@ -326,6 +341,20 @@ export type Probe = Message<"batuta.Probe"> & {
    * @generated from field: string peer = 8;
    */
   peer: string;
+
+  /**
+   * The image with which a probe on the pod network took its baseline. Later runs use it too.
+   *
+   * @generated from field: string image = 30;
+   */
+  image: string;
+
+  /**
+   * The probe is untested because the node was not ready before the change.
+   *
+   * @generated from field: bool was_unready = 31;
+   */
+  wasUnready: boolean;
 };
 
 /**
@@ -406,6 +435,13 @@ export type ClusterCanariesSpec = Message<"batuta.ClusterCanariesSpec"> & {
    * @generated from field: repeated string watched = 5;
    */
   watched: string[];
+
+  /**
+   * The pending changes that wait for a user's acceptance because nothing tested them, or have it.
+   *
+   * @generated from field: repeated batuta.UntestedChange untested = 30;
+   */
+  untested: UntestedChange[];
 };
 
 /**
@@ -414,6 +450,41 @@ export type ClusterCanariesSpec = Message<"batuta.ClusterCanariesSpec"> & {
  */
 export const ClusterCanariesSpecSchema: GenMessage<ClusterCanariesSpec> = /*@__PURE__*/
   messageDesc(file_batuta_verification, 4);
+
+/**
+ * A configuration change that needs or has a user's acceptance.
+ *
+ * @generated from message batuta.UntestedChange
+ */
+export type UntestedChange = Message<"batuta.UntestedChange"> & {
+  /**
+   * The `change_id` of the machines that have yet to get it.
+   *
+   * @generated from field: string change_id = 1;
+   */
+  changeId: string;
+
+  /**
+   * What is untested, and why.
+   *
+   * @generated from field: string message = 2;
+   */
+  message: string;
+
+  /**
+   * Set until the change is accepted: the message, and what to do.
+   *
+   * @generated from field: string hold = 3;
+   */
+  hold: string;
+};
+
+/**
+ * Describes the message batuta.UntestedChange.
+ * Use `create(UntestedChangeSchema)` to create a new message.
+ */
+export const UntestedChangeSchema: GenMessage<UntestedChange> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 5);
 
 /**
  * A machine that may take some changes first.
@@ -441,6 +512,13 @@ export type Canary = Message<"batuta.Canary"> & {
    * @generated from field: string regression = 3;
    */
   regression: string;
+
+  /**
+   * In `inconclusive`: why nothing tested the changes, if the other machines must therefore wait.
+   *
+   * @generated from field: string untested = 30;
+   */
+  untested: string;
 };
 
 /**
@@ -448,7 +526,7 @@ export type Canary = Message<"batuta.Canary"> & {
  * Use `create(CanarySchema)` to create a new message.
  */
 export const CanarySchema: GenMessage<Canary> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 5);
+  messageDesc(file_batuta_verification, 6);
 
 /**
  * What the latest probes and outcome checks in a cluster could not test.
@@ -462,6 +540,13 @@ export type ClusterProbeStatusSpec = Message<"batuta.ClusterProbeStatusSpec"> & 
    * @generated from field: repeated batuta.UntestedMachine untested = 1;
    */
   untested: UntestedMachine[];
+
+  /**
+   * What the probes have shown of the upgrades in progress, if untested changes need an acceptance.
+   *
+   * @generated from field: repeated batuta.UpgradeEvidence upgrades = 2;
+   */
+  upgrades: UpgradeEvidence[];
 };
 
 /**
@@ -469,7 +554,42 @@ export type ClusterProbeStatusSpec = Message<"batuta.ClusterProbeStatusSpec"> & 
  * Use `create(ClusterProbeStatusSpecSchema)` to create a new message.
  */
 export const ClusterProbeStatusSpecSchema: GenMessage<ClusterProbeStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 6);
+  messageDesc(file_batuta_verification, 7);
+
+/**
+ * Whether probe pods have tested an upgrade on any machine.
+ *
+ * @generated from message batuta.UpgradeEvidence
+ */
+export type UpgradeEvidence = Message<"batuta.UpgradeEvidence"> & {
+  /**
+   * For example `Talos 1.14.0`.
+   *
+   * @generated from field: string upgrade = 1;
+   */
+  upgrade: string;
+
+  /**
+   * UUID of the machine.
+   *
+   * @generated from field: string machine = 2;
+   */
+  machine: string;
+
+  /**
+   * Why nothing tested the upgrade there; empty if it has passed its probes.
+   *
+   * @generated from field: string untested = 3;
+   */
+  untested: string;
+};
+
+/**
+ * Describes the message batuta.UpgradeEvidence.
+ * Use `create(UpgradeEvidenceSchema)` to create a new message.
+ */
+export const UpgradeEvidenceSchema: GenMessage<UpgradeEvidence> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 8);
 
 /**
  * A machine that was changed although some of its probes or outcome checks could not run.
@@ -507,5 +627,5 @@ export type UntestedMachine = Message<"batuta.UntestedMachine"> & {
  * Use `create(UntestedMachineSchema)` to create a new message.
  */
 export const UntestedMachineSchema: GenMessage<UntestedMachine> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 7);
+  messageDesc(file_batuta_verification, 9);
 

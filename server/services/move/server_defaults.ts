@@ -22,6 +22,7 @@ export function safeguardsOf(state: StateView, name: string): string[] {
     "risks.automaticRollback": risks?.automaticRollback,
     "risks.canaryReboots": risks?.canaryReboots,
     "risks.confirmDiskOverwrite": risks?.confirmDiskOverwrite,
+    "risks.confirmUntestedChanges": risks?.confirmUntestedChanges,
     "risks.deletionProtection": risks?.deletionProtection &&
       (!cluster || settingsOf(cluster.metadata).deletionProtection === undefined),
     "risks.requireAcknowledgement": risks?.requireAcknowledgement,

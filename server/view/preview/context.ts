@@ -58,8 +58,8 @@ export interface PreviewContext {
   readonly nowMs: number;
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
-  /** Finds the storage operators of a cluster. */
-  readonly kubernetes?: Pick<KubernetesApi, "list"> | undefined;
+  /** Finds the storage operators of a cluster, and whether it admits probe pods. */
+  readonly kubernetes?: Pick<KubernetesApi, "list" | "findProbeRefusal"> | undefined;
   /** Stores the TalosExtensions of a version, unless they are fresh. */
   readonly fetchExtensions?: (talos: string) => Promise<void> | undefined;
   /** Yields to the event loop. Throws if the call was cancelled or has timed out. */

@@ -25,6 +25,7 @@ import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
 import { assessPredictions, type PredictedRisk } from "./risks.ts";
 import { predictUntested, predictVerification } from "./verification.ts";
+import { predictProbeAdmission } from "./probe_admission.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
@@ -78,16 +79,14 @@ export async function forecast(
     ...pruning.effects,
   ];
   const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);
-  const answered: Answered[] = await Promise.all(
-    differences.filter(({ error }) => !error).map(async (each, at) => ({
-      ...each,
-      ...at < MAX_DRY_RUNS ? await dryRun(context, configs, talos, each.members) : UNASKED,
-    })),
-  );
+  const ask = (members: Member[]) => dryRun(context, configs, talos, members);
+  const answered = await withDryRuns(differences, ask);
+  const admission = await predictProbeAdmission(context, answered);
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
+    ...admission.effects,
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
@@ -100,7 +99,12 @@ export async function forecast(
   );
   const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
-  predictedRisks.push(...joining?.risks ?? [], ...pruning.risks, ...installs.risks);
+  predictedRisks.push(
+    ...joining?.risks ?? [],
+    ...pruning.risks,
+    ...installs.risks,
+    ...admission.risks,
+  );
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
@@ -119,14 +123,7 @@ export async function forecast(
     problems: [
       ...refusedRisks,
       ...joining?.problems ?? [],
-      ...differences.flatMap(({ change, members, error }) =>
-        error && !error.isOld
-          ? { change, text: `${counted(members)} would get no configuration: ${error.text}` }
-          : []
-      ),
-      ...answered.flatMap(({ change, details, isRefusal }) =>
-        isRefusal ? { change, text: details } : []
-      ),
+      ...listConfigProblems(differences, answered),
     ].map((problem) => ({ ...problem, code: Code.InvalidArgument })),
     effects: answered.slice(0, MAX_EFFECTS).map(({ members, diff, reboot, details }) => ({
       ...listed(members.map(({ metadata }) => metadata.id)),
@@ -142,6 +139,34 @@ export async function forecast(
       ...listed(machines, weight),
     })),
   };
+}
+
+function listConfigProblems(
+  differences: readonly Difference[],
+  answered: readonly Answered[],
+): { change: number; text: string }[] {
+  return [
+    ...differences.flatMap(({ change, members, error }) =>
+      error && !error.isOld
+        ? { change, text: `${counted(members)} would get no configuration: ${error.text}` }
+        : []
+    ),
+    ...answered.flatMap(({ change, details, isRefusal }) =>
+      isRefusal ? { change, text: details } : []
+    ),
+  ];
+}
+
+function withDryRuns(
+  differences: readonly Difference[],
+  ask: (members: Member[]) => Promise<DryRunResult>,
+): Promise<Answered[]> {
+  return Promise.all(
+    differences.filter(({ error }) => !error).map(async (each, at) => ({
+      ...each,
+      ...at < MAX_DRY_RUNS ? await ask(each.members) : UNASKED,
+    })),
+  );
 }
 
 /** Confirmations and fingerprints are computed from the losses, so none of them is left out. */

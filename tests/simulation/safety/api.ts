@@ -67,7 +67,9 @@ export function createApi({ world, signal }: Network, ports: Ports, mayFail: () 
   const policy = createPolicy(base);
   const parts = { ...base, policy, book: new ChangeHistory(state, world.clock, 60_000) };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
-  const changeSets = createChangeSets({ ...parts, ...sources });
+  // The simulated cluster has no admission policies.
+  const kubernetes = { ...ports.kubernetes, findProbeRefusal: () => Promise.resolve("") };
+  const changeSets = createChangeSets({ ...parts, ...sources, kubernetes });
   const run = createRunner({ ...parts, changeSets, preCheck: () => Promise.resolve([]) });
   const operations = createOperationService({
     ...parts,

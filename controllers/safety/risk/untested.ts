@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The risk of a change that no probe pod can test. The plan and the gate give it the same ID, so a
+ * user can accept it in advance or when the rollout has stopped.
+ *
+ * @module
+ */
+
+import { derived, every, first, one } from "../../../lib/cosi/inputs.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { type Acceptance, assessRisks, type LocatedRisk, type Risk } from "../risk_decision.ts";
+
+/** The server's `risks.confirmUntestedChanges`. Without it, no change has this risk. */
+export const CONFIRMS_UNTESTED = derived(
+  { policy: first(every(RiskPolicy)) },
+  ({ policy }) => policy?.spec.confirmUntestedChanges === true,
+);
+
+/** @param change Identifies the change until it is complete. */
+export function untestedRisk(change: string, message: string): Risk {
+  return {
+    reason: RiskReason.ChangeUntested(message),
+    advice: "revert the change",
+    isCertain: false,
+    isStrict: true,
+    change,
+  };
+}
+
+/** Whether a user has accepted that a change is untested. */
+export function isAcceptedUntested(change: string, acceptance: Acceptance): boolean {
+  if (acceptance.acknowledged.length === 0) return false;
+  const [assessed] = assessRisks([{ risk: untestedRisk(change, ""), machines: [] }], acceptance);
+  return assessed?.verdict === RiskVerdict.ACKNOWLEDGED;
+}
+
+/** For a Cluster: the configuration changes that wait for their acceptance, or have it. */
+export const PENDING_UNTESTED = derived(
+  { canaries: one(ClusterCanaries) },
+  ({ canaries }): LocatedRisk[] =>
+    canaries?.spec.untested.map(({ changeId, message }) => ({
+      risk: untestedRisk(changeId, message),
+      machines: [],
+    })) ?? [],
+);
