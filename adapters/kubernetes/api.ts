@@ -36,6 +36,7 @@ import {
   type Tree,
 } from "./objects.ts";
 import { assertSuccess, failureOf, MAX_REASON } from "./api_errors.ts";
+import { type ServiceProxyCalls, serviceProxyCalls } from "./service_proxy.ts";
 import type { KubernetesTarget } from "./target.ts";
 
 /** The result of a `/readyz` request. */
@@ -63,7 +64,13 @@ export type Eviction =
 
 /** All methods except `health` throw a `CodedError`, with `unavailable` on a timeout. */
 export interface KubernetesApi
-  extends CaRotationCalls, JobCalls, NetworkProbeCalls, NodeMetadataCalls, ProbePodCalls {
+  extends
+    CaRotationCalls,
+    JobCalls,
+    NetworkProbeCalls,
+    NodeMetadataCalls,
+    ProbePodCalls,
+    ServiceProxyCalls {
   /** Checks whether the API is ready. An API that hangs is reported as not ready within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   /**
@@ -150,6 +157,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     ...jobCalls(caller),
     ...nodeMetadataCalls(caller),
     ...probePodCalls(caller),
+    ...serviceProxyCalls(caller),
     ...networkProbeCalls(caller, createExec(caller)),
     evict: (target, pod, options) => evict(caller, target, pod, options),
     deleteNode: async (target, node, options) => {

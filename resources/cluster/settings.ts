@@ -235,8 +235,9 @@ export const SETTINGS = {
     fallback: "none",
     isOptional: true,
     description:
-      "conditions that must hold before a machine is taken down: `rook-ceph`, `longhorn`, " +
-      "`cloudnative-pg`, or a YAML list of CEL checks.",
+      "checks that judge every change, and must pass before a machine is taken down: `rook-ceph`, " +
+      "`longhorn`, `cloudnative-pg`, or a YAML list of CEL conditions, HTTP requests and " +
+      "Prometheus queries.",
   },
   drain: {
     key: "batuta.altlinux.org/drain",

@@ -10,7 +10,7 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
-import { objectChecksProblem } from "../../controllers/safety/evidence/object_checks.ts";
+import { healthChecksProblem } from "../../controllers/safety/evidence/check_syntax.ts";
 import { checkJobProblem } from "../../controllers/lifecycle/upgrade/check_job.ts";
 import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../lib/cosi/resource.ts";
@@ -40,7 +40,7 @@ const PROBLEM_OF: Omit<RuleContext["problemOf"], "account" | "patch"> = {
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
   overlay: (text) => refusalOf(() => parseOverlay(text)),
-  healthChecks: objectChecksProblem,
+  healthChecks: healthChecksProblem,
   gitUrl: (text) => refusalOf(() => parseGitUrl(text)),
   // A failed `ssh-keyscan` must not result in trusting the first key that is presented.
   hostKeys: (text) =>

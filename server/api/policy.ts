@@ -25,6 +25,7 @@ import { createCallerPermissions } from "./caller_permissions.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
 import { withReleasedAnnotations } from "./released_annotations.ts";
 import { withRunAs } from "./run_as.ts";
+import { authorizeUrlChecks } from "./url_checks.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { isAdminRisk, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 
@@ -77,6 +78,7 @@ export function createPolicy(
       if (draft?.metadata.type === RiskAcknowledgement.type && isAdminRisk(draft.metadata.id)) {
         authorizer.require(authorizer.principalOf(caller), "Admin");
       }
+      if (draft !== undefined) authorizeUrlChecks(authorizer, caller, draft, state);
       if (!isRead(verb)) checkContent(verb, target, draft && corrected(draft));
       if (draft !== undefined) checkImportedSecrets(draft);
     },

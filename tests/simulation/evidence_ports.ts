@@ -4,6 +4,7 @@
 
 import { CodedError } from "../../lib/base/errors.ts";
 import type { EvidencePorts } from "../../controllers/safety/evidence/evidence.ts";
+import type { ServiceProxyCalls } from "../../adapters/kubernetes/service_proxy.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
@@ -34,12 +35,13 @@ export const EMPTY_NODES = {
 /** Answers from the components of the machines, while one of the called API servers is ready. */
 export function kubernetesEvidence(
   machines: () => readonly { readonly id: string; readonly components: Components | undefined }[],
-): EvidencePorts["kubernetes"] {
+): EvidencePorts["kubernetes"] & ServiceProxyCalls {
   const answers = ({ endpoints }: KubernetesTarget): boolean =>
     machines().some(({ id, components }) =>
       components?.servesApi && endpoints.includes(endpointOf(id))
     );
   return {
+    getFromService: () => Promise.reject(UNREACHABLE),
     health: (target) => {
       const isReady = answers(target);
       return Promise.resolve({ isReady, reason: isReady ? "" : "connection refused" });

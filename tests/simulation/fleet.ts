@@ -55,7 +55,7 @@ const NO_ETCD = new CodedError("unavailable", "The etcd service is not running")
 /** The calls that reach the machines and their cluster. */
 interface FleetPorts {
   readonly talos: ConfigPort & EtcdPort & EvidencePorts["talos"];
-  readonly kubernetes: typeof EMPTY_NODES & EvidencePorts["kubernetes"];
+  readonly kubernetes: typeof EMPTY_NODES & ReturnType<typeof kubernetesEvidence>;
   readonly clock: VirtualClock;
 }
 

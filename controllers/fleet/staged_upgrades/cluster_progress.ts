@@ -113,14 +113,19 @@ export function watchUpgraded(cluster: StagedCluster, seen: Observation, facts: 
     const path = facts.findPath(seen.versions);
     if ("code" in path || path.length > 0) return failChanged(cluster, seen, facts.nowMs);
   }
-  const round = checkRoundOf(cluster);
-  const checks = round === undefined ? undefined : seen.checks(round);
+  const checks = checksOf(cluster, seen);
   if (seen.notReady !== undefined) {
     failAfter(GRACE_MS.notReady, cluster, ClusterUnhealthyAfterUpgrade(seen.notReady), facts);
-  } else if (checks?.kind === "checkFailed") {
+  } else if (checks.kind === "checkFailed") {
     const reason = ClusterUnhealthyAfterUpgrade(`health checks: ${checks.text}`);
     failAfter(GRACE_MS.checkFailed, cluster, reason, facts);
+  } else if (checks.kind === "blocked") {
+    report(cluster, StagedUpgradeWaitsForCluster(`health checks: ${checks.text}`));
   } else report(cluster, pendingManifestsOf(cluster));
+}
+
+function checksOf(cluster: StagedCluster, seen: Observation): Progress {
+  return seen.checks(checkRoundOf(cluster), cluster.stepStartedMs);
 }
 
 /** Runs the health checks of an upgraded cluster again after a time. Returns whether they passed. */
@@ -128,7 +133,7 @@ export function recheck(cluster: StagedCluster, sinceMs: number, facts: Facts): 
   const seen = facts.observe(cluster.name);
   if (!seen?.needs().checks) return true;
   if (cluster.stepStartedMs < sinceMs) cluster.stepStartedMs = facts.nowMs;
-  return seen.checks(checkRoundOf(cluster) ?? "").kind === "done";
+  return checksOf(cluster, seen).kind === "done";
 }
 
 /** The sync that belongs to the current step of a cluster. */
@@ -159,7 +164,7 @@ function progressOf(
     case Kind.MANIFESTS:
       return manifestProgress(syncOf(cluster, facts.manifests), facts.nowMs);
     case Kind.HEALTH_CHECKS:
-      return seen.checks(checkRoundOf(cluster) ?? "");
+      return checksOf(cluster, seen);
     default:
       return seen.upgrade();
   }

@@ -56,6 +56,8 @@ import {
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
 import type { Versions } from "../../../resources/talos/upgrade_path.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import type { CheckRun } from "./check_runs.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
@@ -94,7 +96,8 @@ export interface Observation {
   pendingManifests(): string | undefined;
   /** The backup that was requested since a time; `undefined` if none was. */
   backup(sinceMs: number): Progress | undefined;
-  checks(round: string): Progress;
+  /** The health checks of all forms. The Jobs count only in a round, and a pass only since `sinceMs`. */
+  checks(round: string | undefined, sinceMs: number): Progress;
   /** The steps that the cluster needs besides its version changes. */
   needs(): { readonly backup: boolean; readonly checks: boolean };
 }
@@ -105,11 +108,13 @@ export function observeCluster(
   name: string,
   nowMs: number,
   upgrade: string,
+  lastRun?: CheckRun,
 ): Observation | undefined {
   const cluster = peekResource(state, Cluster, name);
   if (cluster?.metadata.phase !== "running") return undefined;
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
   const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
+  const { healthChecks } = settingsOf(cluster.metadata);
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
   const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
   const owner = versionOwnerOf(cluster.metadata, upgrade, delegate);
@@ -129,11 +134,18 @@ export function observeCluster(
         ? find(KubernetesUpgradeManifestStatus)?.metadata.annotations[ANNOTATION_OUT_OF_SYNC]
         : undefined,
     backup: (sinceMs) => backupProgress(find(EtcdManualBackup), find(EtcdBackupStatus), sinceMs),
-    checks: (round) => checksProgress(state, listChecks(), round),
+    checks: (round, sinceMs) => {
+      const parts = [
+        ...round === undefined ? [] : [jobsProgress(state, listChecks(), round)],
+        ...healthChecks === undefined ? [] : [runProgress(lastRun, sinceMs)],
+      ];
+      return parts.find(({ kind }) => kind === "checkFailed") ??
+        parts.findLast(({ kind }) => kind !== "done") ?? { kind: "done" };
+    },
     needs: () => ({
       backup: listResources(state, EtcdBackupStoreStatus)
         .some(({ spec }) => spec.configurationName !== "disabled"),
-      checks: listChecks().length > 0,
+      checks: listChecks().length > 0 || healthChecks !== undefined,
     }),
   };
 }
@@ -223,7 +235,14 @@ function backupProgress(
     : { kind: "done" };
 }
 
-function checksProgress(
+function runProgress(run: CheckRun | undefined, sinceMs: number): Progress {
+  if (run?.problem !== undefined) {
+    return { kind: run.hasFailed ? "checkFailed" : "blocked", text: run.problem };
+  }
+  return { kind: run !== undefined && run.startedMs >= sinceMs ? "done" : "running" };
+}
+
+function jobsProgress(
   state: StateView,
   checks: readonly Resource<typeof KubernetesHealthCheck>[],
   round: string,

@@ -50,6 +50,8 @@ import { requireUpToDate } from "../../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
+import type { CheckPorts } from "../../safety/evidence/shared_checks.ts";
+import { CHECK_RUN_SOURCES, type CheckRun, createCheckRunner } from "./check_runs.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 import { control } from "./controls.ts";
 import { observeCluster, OBSERVED_TYPES } from "./observation.ts";
@@ -58,7 +60,7 @@ import { advanceUpgrade } from "./progress.ts";
 import { newPlan, type PlanFacts, requireOperator } from "./selection.ts";
 
 /** The dependencies of staged upgrades. */
-export interface StagedUpgradePorts {
+export interface StagedUpgradePorts extends CheckPorts {
   readonly clock: Clock;
   readonly changes: ChangePort;
 }
@@ -69,11 +71,15 @@ const INPUTS = {
   manifests: one(StagedManifestSync),
   offers: every(OfferedTalosVersion),
   observed: OBSERVED_SOURCES,
+  checks: CHECK_RUN_SOURCES,
   state: onDemand(...OBSERVED_TYPES),
 };
 
 type Upgrade = Resource<typeof StagedUpgradeConfig>;
-type Facts = FactsOf<typeof INPUTS> & PlanFacts & { readonly isObserved: boolean };
+type Facts = FactsOf<typeof INPUTS> & PlanFacts & {
+  readonly isObserved: boolean;
+  readonly checkRuns: ReadonlyMap<string, CheckRun>;
+};
 
 /** The entries of a status whose current step starts, and the Clusters that the plan saw. */
 interface Steps {
@@ -86,7 +92,9 @@ const POLL_MS = 1_000;
 /** The error codes with which a step is refused. Other errors are retried. */
 const REFUSALS = ["invalidArgument", "failedPrecondition", "permissionDenied", "unauthenticated"];
 
-export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts): Controller {
+export function stagedUpgradeController(ports: StagedUpgradePorts): Controller {
+  const { clock, changes } = ports;
+  const runChecks = createCheckRunner(ports);
   const observed = new Set<string>();
   return defineController({
     name: "upgrade.StagedUpgradeController",
@@ -95,7 +103,7 @@ export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts):
     output: StagedUpgrade,
     concurrency: 1,
     isEager: true,
-    gather: async ({ spec: { runAs } }, reader, { inputs: { current } }) => {
+    gather: async ({ spec: { runAs } }, reader, { inputs: { current }, signal }) => {
       let isObserved = true;
       for (const { name, state } of current?.spec.clusters ?? []) {
         if (state === State.SKIPPED || observed.has(name)) continue;
@@ -104,7 +112,8 @@ export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts):
       }
       const may = (role: Role, cluster: string) =>
         satisfies(changes.roleOf(runAs, cluster) ?? "None", role);
-      return { isObserved, may, nowMs: clock.nowMs() };
+      const checkRuns = await runChecks(current?.spec, reader, signal);
+      return { isObserved, checkRuns, may, nowMs: clock.nowMs() };
     },
     plan: planUpgrade,
     act: async (upgrade, { status, due }, { facts, signal }) => {
@@ -169,7 +178,8 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
     ...facts,
     settings,
-    observe: (cluster) => observeCluster(state, cluster, nowMs, upgrade.metadata.id),
+    observe: (cluster) =>
+      observeCluster(state, cluster, nowMs, upgrade.metadata.id, facts.checkRuns.get(cluster)),
     manifests: manifests?.spec.syncs ?? [],
     findPath: createPathFinder(offers, settings),
   }).map((entry) => [entry, peekResource(state, Cluster, entry.name)] as const);

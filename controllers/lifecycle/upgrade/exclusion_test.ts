@@ -34,7 +34,12 @@ const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
 const clock = systemClock;
 const unasked = () => Promise.reject(new Error("There are no machines"));
 const talos = { etcdStatus: unasked, readComponents: unasked };
-const kubernetes = { list: unasked, health: unasked, readNodeEvidence: unasked };
+const kubernetes = {
+  list: unasked,
+  getFromService: unasked,
+  health: unasked,
+  readNodeEvidence: unasked,
+};
 
 function rival<T extends ResourceType>(name: string, type: T, spec: SpecInit<T>, words: RegExp) {
   return { name, type, words, begin: (harness: Harness) => harness.create(type, "c", spec) };

@@ -56,7 +56,7 @@ import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { checkDataSurvives } from "../evidence/object_checks.ts";
+import { checkDataSurvives } from "../evidence/health_checks.ts";
 import { findBudgetRefusal } from "../scheduling/budget_plan.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "../scheduling/budget_facts.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";

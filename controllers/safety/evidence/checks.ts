@@ -12,6 +12,7 @@
 
 import type { KubernetesHealth } from "../../../adapters/kubernetes/api.ts";
 import type { NodeEvidence } from "../../../adapters/kubernetes/node_evidence.ts";
+import type { HealthCheckBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { MachineComponents, StaticPod } from "../../../talos/components.ts";
@@ -51,7 +52,11 @@ export const OUTCOME_CHECKS = [
 export type OutcomeCheck = (typeof OUTCOME_CHECKS)[number];
 
 /** A health check. A failure of `talos-api` is never tolerated. */
-export type Check = "talos-api" | (typeof TOLERABLE_CHECKS)[number] | OutcomeCheck;
+export type Check =
+  | "talos-api"
+  | (typeof TOLERABLE_CHECKS)[number]
+  | OutcomeCheck
+  | "health-checks";
 
 /** A failed check. */
 export interface Finding {
@@ -81,6 +86,8 @@ export interface Evidence {
   readonly node?: NodeEvidence | string | undefined;
   /** `/readyz` of the machine's own API server. */
   readonly readyz?: KubernetesHealth | undefined;
+  /** For a new baseline, in a cluster with health checks. */
+  readonly healthChecks?: HealthCheckBaseline | undefined;
 }
 
 /** The result of all checks at one moment. */
@@ -90,6 +97,8 @@ export interface Observation {
   readonly instances: Readonly<Partial<Record<Check, string>>>;
   /** The last renewal of the node's Lease; absent if the machine has no Node. */
   readonly heartbeat: string | undefined;
+  /** Why one of the cluster's health checks cannot judge the change yet. */
+  readonly awaited?: string;
 }
 
 const POD_CHECKS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;

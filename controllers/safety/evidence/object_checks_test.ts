@@ -7,12 +7,9 @@ import { seededRandom } from "../../../lib/base/testing_random.ts";
 import { caseCount, SEED } from "../../../lib/base/testing_seed.ts";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { pathOfCheck } from "../../../resources/cluster/health_check_presets.ts";
-import {
-  checkDataSurvives,
-  objectChecksProblem,
-  readObjectChecks,
-  runObjectChecks,
-} from "./object_checks.ts";
+import { healthChecksProblem, isObjectCheck, readHealthChecks } from "./check_syntax.ts";
+import { checkDataSurvives, runHealthChecks } from "./health_checks.ts";
+import { HEALTHY_KUBERNETES } from "./testing.ts";
 
 const TARGET = { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } };
 const { signal } = new AbortController();
@@ -32,7 +29,8 @@ const CUSTOM = `- name: db
 
 async function run(text: string, objects: readonly Tree[] | Error): Promise<string> {
   const list = () => objects instanceof Error ? Promise.reject(objects) : Promise.resolve(objects);
-  return await runObjectChecks({ list }, TARGET, text, signal, TIMES) ?? "passes";
+  return await runHealthChecks({ ...HEALTHY_KUBERNETES, list }, TARGET, text, signal, TIMES) ??
+    "passes";
 }
 
 Deno.test("a check names the objects that fail, and fails without any", async () => {
@@ -86,7 +84,7 @@ Deno.test("a wipe needs the wipeCondition, or else the condition", async () => {
   match(await run(own, [set]), /does not hold/);
 });
 
-Deno.test("readObjectChecks() takes presets in any usual form", () => {
+Deno.test("readHealthChecks() takes presets in any usual form", () => {
   for (
     const text of [
       "rook-ceph,longhorn",
@@ -95,15 +93,15 @@ Deno.test("readObjectChecks() takes presets in any usual form", () => {
       "[rook-ceph, longhorn]",
     ]
   ) {
-    const checks = readObjectChecks(text);
+    const checks = readHealthChecks(text);
     deepStrictEqual(
-      typeof checks === "string" ? checks : checks.map(pathOfCheck),
+      typeof checks === "string" ? checks : checks.filter(isObjectCheck).map(pathOfCheck),
       ["/apis/ceph.rook.io/v1/cephclusters", "/apis/longhorn.io/v1beta2/volumes"],
     );
   }
 });
 
-Deno.test("objectChecksProblem() names the cause", () => {
+Deno.test("healthChecksProblem() names the cause", () => {
   const cases = [
     ["", /must have 1 to 16 checks/],
     ["longhorn ".repeat(17), /checks, and has 17/],
@@ -121,24 +119,26 @@ Deno.test("objectChecksProblem() names the cause", () => {
     [CUSTOM.replace("app=db", "app==" + "="), /selector/],
     [CUSTOM.replace("apps/v1", "v1").replace("statefulsets", "secrets"), /must not read Secrets/],
   ] as const;
-  for (const [text, problem] of cases) match(objectChecksProblem(text) ?? "valid", problem);
+  for (const [text, problem] of cases) match(healthChecksProblem(text) ?? "valid", problem);
   strictEqual(
-    objectChecksProblem(CUSTOM.replace(/object.status.*/, "object.status.ready")),
+    healthChecksProblem(CUSTOM.replace(/object.status.*/, "object.status.ready")),
     undefined,
   );
 });
 
-Deno.test("readObjectChecks() never throws, and yields only plain API paths", () => {
+Deno.test("readHealthChecks() never throws, and yields only plain API paths", () => {
   const random = seededRandom(SEED);
   const below = (count: number) => Math.floor(random() * count);
   const pieces = ["/", "..", "?", "\n", ": ", "- ", "[", "{", '"', "&a ", "*a", "%", "\0", "1", ""];
   for (let count = 0; count < caseCount(200, 2_000); count++) {
     const at = below(CUSTOM.length);
     const text = CUSTOM.slice(0, at) + pieces[below(pieces.length)] + CUSTOM.slice(at + below(4));
-    const checks = readObjectChecks(text);
+    const checks = readHealthChecks(text);
     ok(
       typeof checks === "string" ||
-        checks.every((check) => /^(?:\/[a-z\d][a-z\d.-]*)+$/.test(pathOfCheck(check))),
+        checks.every((check) =>
+          isObjectCheck(check) && /^(?:\/[a-z\d][a-z\d.-]*)+$/.test(pathOfCheck(check))
+        ),
       text,
     );
   }
@@ -147,7 +147,8 @@ Deno.test("readObjectChecks() never throws, and yields only plain API paths", ()
 Deno.test("a check fails without an API or objects, and only an unused preset passes", async () => {
   const list = () => Promise.resolve([]);
   match(
-    await runObjectChecks({ list }, undefined, "longhorn", signal, TIMES) ?? "",
+    await runHealthChecks({ ...HEALTHY_KUBERNETES, list }, undefined, "longhorn", signal, TIMES) ??
+      "",
     /without a Kubernetes API/,
   );
   const wipe = { ...TIMES, nodes: ["a"] };
@@ -164,7 +165,13 @@ Deno.test("neither a bug nor a cancellation is reported as a failing check", asy
   await rejects(run("longhorn", new TypeError("a bug")), TypeError);
   const list = () => Promise.reject(new CodedError("unavailable", "No answer"));
   await rejects(
-    runObjectChecks({ list }, TARGET, "longhorn", AbortSignal.abort(), TIMES),
+    runHealthChecks(
+      { ...HEALTHY_KUBERNETES, list },
+      TARGET,
+      "longhorn",
+      AbortSignal.abort(),
+      TIMES,
+    ),
     CodedError,
   );
 });

@@ -197,6 +197,7 @@ export function baselineOf(evidence: Evidence): OutcomeBaseline | undefined {
   const working = pods
     .filter(({ isReady, unstableUntilMs }) => isReady && unstableUntilMs < machineMs);
   const baseline = create(OutcomeBaselineSchema, {
+    healthChecks: evidence.healthChecks,
     nodeName: talos.nodename,
     nameSettings: nameSettingsOf(config),
     daemonSets: [...new Set(working.flatMap(({ daemonSet }) => daemonSet || []))],

@@ -9,7 +9,8 @@ import { match } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/redact.ts";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
-import { checkDataSurvives, runObjectChecks } from "./object_checks.ts";
+import { checkDataSurvives, runHealthChecks } from "./health_checks.ts";
+import { HEALTHY_KUBERNETES } from "./testing.ts";
 
 /** The objects by the end of their API path. The first match wins. */
 type Objects = Readonly<Record<string, readonly Tree[]>>;
@@ -45,7 +46,9 @@ async function expect(text: string, rows: readonly Row[], wiped = ["a"]): Promis
       const found = Object.entries(objects).find(([end]) => path.endsWith(`/${end}`));
       return found ? Promise.resolve(found[1]) : Promise.reject(new CodedError("notFound", ""));
     };
-    const cordon = await runObjectChecks({ list }, TARGET, text, signal, times) ?? "passes";
+    const cordon =
+      await runHealthChecks({ ...HEALTHY_KUBERNETES, list }, TARGET, text, signal, times) ??
+        "passes";
     match(cordon, beforeCordon, `${state}, cordon: ${cordon}`);
     const wipe =
       await checkDataSurvives({ list }, TARGET, text, { ...times, nodes: wiped }, signal) ??

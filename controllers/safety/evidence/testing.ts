@@ -39,7 +39,8 @@ export const HEALTHY_TALOS: Pick<TalosApi, "readComponents" | "probeDns"> = {
 /** Kubernetes calls for the same machines, which register no Node. */
 export const HEALTHY_KUBERNETES:
   & EvidencePorts["kubernetes"]
-  & Pick<KubernetesApi, "list" | "listNodes"> = {
+  & Pick<KubernetesApi, "list" | "listNodes" | "getFromService"> = {
+    getFromService: () => Promise.resolve({ status: 200, text: "", isFromApiServer: false }),
     list: () => Promise.resolve([]),
     listNodes: () => Promise.resolve([]),
     health: () => Promise.resolve({ isReady: true, reason: "" }),

@@ -20,7 +20,7 @@ import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 import type { Verdict } from "./stabilization.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { progressOf } from "./progress.ts";
-import { hasFailed } from "../probes/results.ts";
+import { hasFailed, isOpen } from "../probes/results.ts";
 
 /** The state of the test of a machine's desired configuration. */
 export interface Admission {
@@ -36,6 +36,8 @@ export interface Admission {
   readonly unverified?: string;
   /** A probe has failed, so a further change may be the fix. */
   readonly hasFailed?: boolean;
+  /** The probes have passed, so only a health check keeps the test open. */
+  readonly isProbed?: boolean;
 }
 
 /** The input of the controller that applies configurations. */
@@ -74,6 +76,7 @@ export const ADMISSION = derived({
     ...!isPrepared && { baselineWait: RolloutReason.WaitingForProbeBaseline(settings) },
     reboots: spec.reboots,
     lookups: lookupsOf(spec),
+    ...isPrepared && !spec.probes.some(isOpen) && { isProbed: true },
     ...unverifiedOf(spec),
   };
 });
@@ -92,8 +95,9 @@ function lookupsOf({ probes }: ConfigVerificationSpec): string[] {
 /** A machine passes the health gate only after its probes. */
 export function withProbes(
   verdict: Verdict,
-  { unverified, hasFailed = false }: Admission,
+  { unverified, hasFailed = false, isProbed }: Admission,
 ): Verdict {
+  if (isProbed && verdict.awaited !== undefined) return verdict;
   return verdict.isPassed && unverified !== undefined
     ? { isPassed: false, reason: unverified, isOverdue: hasFailed }
     : verdict;

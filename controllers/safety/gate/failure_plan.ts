@@ -239,7 +239,7 @@ function findFailedOutcome(
   if (stored?.evidence === Evidence.OUTCOME) {
     const isDisproved = watch?.faults.size === 0 &&
       !regressions(watch.sample.findings, tolerated).some(({ check }) =>
-        ["talos-api", "kubelet", "node"].includes(check) ||
+        ["talos-api", "kubelet", "node", "health-checks"].includes(check) ||
         OUTCOME_CHECKS.some((each) => each === check)
       );
     return isDisproved ? undefined : stored;

@@ -41,12 +41,15 @@ import {
   type Observation,
   regressions,
 } from "../evidence/checks.ts";
+import { HEALTH_CHECK_INPUTS, withHealthChecks } from "../evidence/check_evidence.ts";
+import type { CheckCalls } from "../evidence/health_checks.ts";
 import { collectEvidence, type EvidencePorts, type Subject } from "../evidence/evidence.ts";
 import { baselineOf, hasFailedCall, withOutcomes } from "../evidence/outcomes.ts";
 import { advance, isMidPeriod, type Progress, type Verdict } from "./stabilization.ts";
 
 /** The external dependencies of the health gate. */
 export interface HealthPorts extends EvidencePorts {
+  readonly kubernetes: EvidencePorts["kubernetes"] & CheckCalls;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -59,6 +62,7 @@ const INPUTS = {
   target: TARGET,
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   ...KUBERNETES_TARGET_INPUTS,
+  ...HEALTH_CHECK_INPUTS,
 };
 
 /** The input that lets a controller's `gather` use the gate. It triggers no reconciliation. */
@@ -290,7 +294,7 @@ export async function observe(
   }, signal);
   const evidence = { ...collected, config: facts.applied?.spec.redactedCurrentMachineConfig };
   const observation = evaluate(evidence);
-  return {
+  const observed = {
     evidence,
     observation: typeof baseline === "object"
       ? withOutcomes(observation, evidence, baseline)
@@ -298,4 +302,5 @@ export async function observe(
     boot: facts.target?.boot ?? "",
     stabilizationMs: stabilizationMsOf(facts.maintenance?.spec, isControlPlane),
   };
+  return withHealthChecks(ports, observed, { id, labels, baseline, maxAgeMs }, reader, signal);
 }

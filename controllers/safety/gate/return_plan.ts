@@ -46,10 +46,12 @@ export interface ReturnFacts {
 
 /** The status fields that track a change until it is complete. */
 interface Return {
-  readonly changes: Pick<
-    Status["spec"],
-    "gate" | "slotRequest" | "returnedSlot" | "preRebootBootId"
-  >;
+  readonly changes:
+    & Pick<
+      Status["spec"],
+      "gate" | "slotRequest" | "returnedSlot" | "preRebootBootId"
+    >
+    & { readonly disruptionTicket?: string };
   readonly waiting?: Reason;
   readonly retryAfterMs?: number;
 }
@@ -97,18 +99,33 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
   const elapsedMs = msSinceChange(status, facts.nowMs);
   const isRebooting = preRebootBootId === boot && !status.spec.isRebootUnsent &&
     !(isBooted(live) && elapsedMs > ANNOUNCED_REBOOT_MS);
-  if (live !== undefined && !isRebooting && verdict?.isPassed) return atRest;
+  const isPassed = live !== undefined && !isRebooting && verdict?.isPassed === true;
+  if (isPassed && verdict.awaited === undefined) return atRest;
   const isOverdue = isGateOverdue(status, facts);
   // The Talos version may be the cause, so release the slot for the upgrade. The machine stays in
   // the list of changed machines, which are rechecked.
   if (isOverdue && live !== undefined && facts.awaitsUpgrade) return atRest;
+  const open = {
+    ...changes,
+    returnedSlot,
+    preRebootBootId,
+    gate: absenceOf(gate, elapsedMs, facts),
+  };
+  if (isPassed && verdict.awaited !== undefined) {
+    // The drain itself may fail the health check, so the node goes back into service first.
+    return {
+      changes: status.spec.applyingSha256 ? open : { ...open, disruptionTicket: "" },
+      waiting: RolloutReason.HealthGatePending(describeLastChange(status), verdict.awaited),
+      retryAfterMs: HEALTH_POLL_MS,
+    };
+  }
   const finding = live === undefined
     ? "the Talos API is unreachable"
     : isRebooting
     ? "the machine is rebooting"
     : verdict?.reason ?? "the machine has not been checked yet";
   return {
-    changes: { ...changes, returnedSlot, preRebootBootId, gate: absenceOf(gate, elapsedMs, facts) },
+    changes: open,
     waiting: reasonOf(status, finding, isOverdue, facts),
     retryAfterMs: isOverdue || live === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
   };

@@ -177,3 +177,20 @@ Deno.test("planReturn() gives a machine that reboots or is unreachable more time
     deepStrictEqual(waiting?.code, `HealthGate${state}`);
   }
 });
+
+Deno.test("a machine that awaits a health check is uncordoned, and keeps its slot", () => {
+  const status = fakeResource(ClusterMachineConfigStatus, "a", {
+    gate: GateState.PENDING,
+    disruptionTicket: "t",
+  });
+  const planWith = (isPassed: boolean) =>
+    planReturn(status, {
+      ...{ boot: "boot-1", live: WELL, slotState: TURN, nowMs: 0 },
+      verdict: { isPassed, reason: "", awaited: 'health check "ceph" fails' },
+    });
+  const { changes, waiting } = planWith(true);
+  deepStrictEqual([changes.gate, changes.disruptionTicket], [GateState.PENDING, ""]);
+  strictEqual(changes.returnedSlot, status.spec.returnedSlot);
+  match(waiting?.message ?? "", /health check "ceph" fails/);
+  strictEqual(planWith(false).changes.disruptionTicket, undefined);
+});

@@ -18,6 +18,11 @@ export interface Verdict {
   readonly reason: string;
   /** The machine is taking longer to pass than a healthy machine usually does. */
   readonly isOverdue?: boolean;
+  /**
+   * Why one of the cluster's health checks cannot judge the change yet. The node may be uncordoned,
+   * but a configuration change is not complete.
+   */
+  readonly awaited?: string;
 }
 
 /** An uninterrupted run of healthy observations. */
@@ -87,7 +92,9 @@ export function advance(
     (lasts(healthy, periodMs)
       ? "kubelet has not renewed its node lease since the change"
       : "the stabilization period has not ended");
-  return { progress: { healthy, noWorse }, verdict: { isPassed, reason: isPassed ? "" : reason } };
+  const { awaited } = observation;
+  const verdict = { isPassed, reason: isPassed ? "" : reason, ...awaited && { awaited } };
+  return { progress: { healthy, noWorse }, verdict };
 }
 
 function extend(

@@ -69,7 +69,7 @@ export function verify(
       ...isStuck && { action: { kind: "early", probes, run } },
     };
   }
-  if (!probes.some(isOpen)) return passed;
+  if (!probes.some(isOpen)) return verdict.awaited ? pending(verdict.awaited) : passed;
   return {
     ...pending(describeOpen(probes), nextRunMs(probes)),
     action: { kind: "result", probes, run },

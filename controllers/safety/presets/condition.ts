@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Judges an object by a user's CEL condition, in place of a preset. @module */
+/** Judges an object, or a sample of a query, by a user's CEL condition. @module */
 
 import type { CelInput } from "@bufbuild/cel";
 import { createRegistry } from "@bufbuild/protobuf";
@@ -23,6 +23,8 @@ const ENVIRONMENTS = {
     result: "bool",
     names: [...NAMES, ["nodes", { kind: "list", of: scalar("string") }]],
   }),
+  // `dyn` lets a condition compare the value with a whole number.
+  sample: defineCelEnvironment({ result: "bool", names: [["value", scalar("dyn")]] }),
 };
 
 /** Why an expression is not valid under this key of a check. */
@@ -51,6 +53,15 @@ export function judgeByCondition(
     const outcome = program({ ...values, object: toCel(object) });
     if ("error" in outcome) return outcome.error;
     return outcome.value === true ? undefined : describeFields(condition, object);
+  };
+}
+
+/** Compiles a valid condition on a sample of a query. The test returns the error, if there is one. */
+export function compileSampleCondition(condition: string): (value: number) => boolean | string {
+  const program = createCelCompiler(ENVIRONMENTS.sample, createRegistry())(condition);
+  return (value) => {
+    const outcome = program({ value });
+    return "error" in outcome ? outcome.error : outcome.value === true;
   };
 }
 

@@ -15,7 +15,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { assignBudgetSlots } from "./budget_plan.ts";
-import { runObjectChecks } from "../evidence/object_checks.ts";
+import { type CheckCalls, runHealthChecks } from "../evidence/health_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { SUSPECT_MS } from "../timers.ts";
@@ -23,7 +23,9 @@ import { SUSPECT_MS } from "../timers.ts";
 /** The interval at which a waiting machine is reconsidered, and a failed check repeated, in ms. */
 const POLL_MS = 3_000;
 
-export function clusterDisruptionsController(ports: BudgetPorts): Controller {
+export function clusterDisruptionsController(
+  ports: BudgetPorts & { readonly kubernetes: CheckCalls },
+): Controller {
   // Only a failure is remembered, so that every budget slot follows a new run.
   const failures = new Map<string, { readonly failure: string; readonly atMs: number }>();
   return defineController({
@@ -44,7 +46,7 @@ export function clusterDisruptionsController(ports: BudgetPorts): Controller {
       const target = await findKubernetesTarget(id, reader);
       const failure = isRecent
         ? last.failure
-        : await runObjectChecks(ports.kubernetes, target, text, signal, {
+        : await runHealthChecks(ports.kubernetes, target, text, signal, {
           nowMs: facts.nowMs,
           sinceMs: Math.max(0, instantMs(decision.spec.lastMachineUntil) - SUSPECT_MS),
         });

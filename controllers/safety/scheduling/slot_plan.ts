@@ -253,7 +253,10 @@ function slotFor(
     number,
     tolerated: before.tolerated,
     wasWell: before.wasWell,
-    baseline: isWorse && earlier?.baseline || (outcomes?.get(id) ?? earlier?.baseline),
+    baseline: isWorse && earlier?.baseline
+      // The health checks may pass only when all changed machines have got the fix.
+      ? { ...earlier.baseline, healthChecks: (outcomes?.get(id) ?? earlier.baseline).healthChecks }
+      : outcomes?.get(id) ?? earlier?.baseline,
     since: timestampFromMs(nowMs),
     ...marks,
   });

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIqoBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkihQIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIqEBCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEg4KBmZhdWx0cxgCIAMoCRIRCglub2RlX25hbWUYAyABKAkSFQoNbmFtZV9zZXR0aW5ncxgEIAEoCRITCgtkYWVtb25fc2V0cxgFIAMoCRIMCgRwb2RzGAYgAygJEhEKCWFkbWlzc2lvbhgHIAEoCRIOCgZvd25lcnMYCCADKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIqoBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkihQIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIoEBChNIZWFsdGhDaGVja0Jhc2VsaW5lEg4KBnBhc3NlZBgBIAMoCRISCgp1bmFuc3dlcmVkGAIgAygJEg4KBmJyb2tlbhgDIAMoCRIoCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRib290GAUgASgJItUBCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEjIKDWhlYWx0aF9jaGVja3MYCSABKAsyGy5iYXR1dGEuSGVhbHRoQ2hlY2tCYXNlbGluZRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -203,6 +203,53 @@ export const SlotWaveSchema: GenMessage<SlotWave> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 2);
 
 /**
+ * The results of a cluster's health checks before a change, by a hash of each check. A check that is
+ * not listed does not judge the change.
+ *
+ * @generated from message batuta.HealthCheckBaseline
+ */
+export type HealthCheckBaseline = Message<"batuta.HealthCheckBaseline"> & {
+  /**
+   * @generated from field: repeated string passed = 1;
+   */
+  passed: string[];
+
+  /**
+   * These can hold the change, but not fail it.
+   *
+   * @generated from field: repeated string unanswered = 2;
+   */
+  unanswered: string[];
+
+  /**
+   * These have failed since an earlier change that is still rolling out. They let this machine pass,
+   * because it may be getting their fix, and hold the unchanged machines.
+   *
+   * @generated from field: repeated string broken = 3;
+   */
+  broken: string[];
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 4;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * The WireGuard key of the machine's boot at that time.
+   *
+   * @generated from field: string boot = 5;
+   */
+  boot: string;
+};
+
+/**
+ * Describes the message batuta.HealthCheckBaseline.
+ * Use `create(HealthCheckBaselineSchema)` to create a new message.
+ */
+export const HealthCheckBaselineSchema: GenMessage<HealthCheckBaseline> = /*@__PURE__*/
+  messageDesc(file_batuta_rollout, 3);
+
+/**
  * What worked on a machine before a change. The health gate compares the machine with it.
  *
  * @generated from message batuta.OutcomeBaseline
@@ -214,6 +261,13 @@ export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
    * @generated from field: repeated string checks = 1;
    */
   checks: string[];
+
+  /**
+   * Absent if the cluster had no health checks.
+   *
+   * @generated from field: batuta.HealthCheckBaseline health_checks = 9;
+   */
+  healthChecks?: HealthCheckBaseline | undefined;
 
   /**
    * The faults that existed already, as CHECK/ITEM.
@@ -268,5 +322,5 @@ export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
  * Use `create(OutcomeBaselineSchema)` to create a new message.
  */
 export const OutcomeBaselineSchema: GenMessage<OutcomeBaseline> = /*@__PURE__*/
-  messageDesc(file_batuta_rollout, 3);
+  messageDesc(file_batuta_rollout, 4);
 

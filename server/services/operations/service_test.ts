@@ -33,6 +33,7 @@ async function startOperationService() {
     kubernetes: {
       health: never,
       readNodeEvidence: never,
+      getFromService: never,
       setUnschedulable: never,
       list: never,
       listNodes: never,

@@ -18,6 +18,7 @@ import { STAGED_UPGRADE_TYPES } from "../../../resources/staged_upgrades/catalog
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createDecompressor } from "../../api/compression/dictionary.ts";
+import { HEALTHY_KUBERNETES } from "../../../controllers/safety/evidence/testing.ts";
 import { createPolicy } from "../../api/policy.ts";
 import { type ChangeSetOptions, createChangeSets } from "../../changes/change_sets.ts";
 import { createChangePort } from "../../changes/port.ts";
@@ -43,7 +44,7 @@ export function startStagedUpgrades(
   const options = { ...parts, policy: createPolicy(parts), clock } as ChangeSetOptions;
   const changes = createChangePort(authorizer, createChangeSets(options));
   const controllers = [
-    stagedUpgradeController({ clock, changes }),
+    stagedUpgradeController({ clock, changes, kubernetes: HEALTHY_KUBERNETES }),
     stagedManifestsController({ clock } as ManifestPorts, syncManifests),
     ...others?.(changes) ?? [],
   ];

@@ -10,7 +10,10 @@
 import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
-import { readObjectChecks } from "../../../controllers/safety/evidence/object_checks.ts";
+import {
+  isObjectCheck,
+  listHealthChecks,
+} from "../../../controllers/safety/evidence/check_syntax.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -149,9 +152,9 @@ async function suggestPresets(
 ): Promise<Words[]> {
   const target = kubernetes && await findKubernetesTarget(cluster, readerOf(before));
   if (kubernetes === undefined || target === undefined) return [];
-  const checks = readObjectChecks(readDisruptionPolicy(after, cluster).settings.healthChecks ?? "");
+  const checks = listHealthChecks(readDisruptionPolicy(after, cluster).settings.healthChecks);
   const missing = HEALTH_CHECK_PRESETS.filter(({ apiVersion }) =>
-    typeof checks === "string" || checks.every((check) => check.apiVersion !== apiVersion)
+    checks.filter(isObjectCheck).every((check) => check.apiVersion !== apiVersion)
   );
   const signal = AbortSignal.timeout(LOOKUP_MS);
   const found = await Promise.all(missing.map(async (preset) => {

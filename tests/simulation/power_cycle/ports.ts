@@ -177,6 +177,7 @@ export class Nodes {
       health: (target: KubernetesTarget) =>
         Promise.resolve({ isReady: answers(target), reason: "connection refused" }),
       readNodeEvidence: UNEXPECTED,
+      getFromService: UNEXPECTED,
       listNodes: () =>
         Promise.resolve(
           this.machines.map(({ id }) =>

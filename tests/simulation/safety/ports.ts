@@ -212,7 +212,10 @@ function talosPort(
 /** The Kubernetes API, which the server reaches through the tunnels of the control planes. */
 function kubernetesPort(
   network: Network,
-): DrainPort & EvidencePorts["kubernetes"] & Pick<KubernetesApi, "deleteNode" | "runJob"> {
+):
+  & DrainPort
+  & EvidencePorts["kubernetes"]
+  & Pick<KubernetesApi, "deleteNode" | "runJob" | "getFromService"> {
   const { world, oracle } = network;
   const { nodes, chance } = world;
   const call =
@@ -238,6 +241,7 @@ function kubernetesPort(
     health: (target) =>
       read(target, () => ({ isReady: true, reason: "" }))
         .catch(() => ({ isReady: false, reason: "no answer" })),
+    getFromService: () => Promise.reject(new Error("no simulated health check sends a request")),
     readNodeEvidence: (target, { node }) =>
       read(target, () =>
         nodes.get(node)?.components.readNodeEvidence() ??

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs the conditions, presets, requests and queries of the clusters in a staged upgrade: in a step
+ * of health checks, and from a cluster's last step until the staged upgrade ends. Jobs have their
+ * own controller. The results are kept in memory, so a restarted server runs the checks again.
+ *
+ * @module
+ */
+
+import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import {
+  StagedCluster_State as State,
+  type StagedUpgradeSpec,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { checkRoundOf, hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import { askCheck, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+
+const INPUTS = { clusters: lookup(Cluster), ...KUBERNETES_TARGET_INPUTS };
+
+/** The input of the controller that runs the checks. */
+export const CHECK_RUN_SOURCES = unread(group(INPUTS));
+
+type Reader = ReaderOf<typeof INPUTS>;
+
+/** One run of all checks of a cluster. */
+export interface CheckRun {
+  /** The annotation with the checks. */
+  readonly text: string;
+  readonly startedMs: number;
+  /** Why a check has not passed; absent if all have. */
+  readonly problem?: string;
+  /** Otherwise the check has no answer, which holds the staged upgrade and fails no cluster. */
+  readonly hasFailed?: boolean;
+}
+
+/** Runs the checks that are due, and returns the last run of each cluster. */
+export type CheckRunner = (
+  status: StagedUpgradeSpec | undefined,
+  reader: Reader,
+  signal: AbortSignal,
+) => Promise<ReadonlyMap<string, CheckRun>>;
+
+/** A staged upgrade repeats the health checks of an upgraded cluster at this interval. @limit Rollouts */
+const INTERVAL_MS = 15_000;
+/** All staged upgrades wait for a run, so a silent cluster gets only this long, in ms. */
+const RUN_MS = 10_000;
+/** How many clusters are checked in one reconciliation. */
+const BATCH = 32;
+
+/** Creates the runner. */
+export function createCheckRunner(ports: CheckPorts): CheckRunner {
+  const runs = new Map<string, CheckRun>();
+  return async (status, reader, signal) => {
+    const nowMs = ports.clock.nowMs();
+    const due: { name: string; text: string; lastMs: number }[] = [];
+    for (const cluster of status?.clusters ?? []) {
+      const { name, state, stepStartedMs } = cluster;
+      const isChecked = status !== undefined && !hasEnded(status) &&
+        (state === State.UPGRADED || checkRoundOf(cluster) !== undefined);
+      const text = isChecked
+        ? settingsOf((await reader.find(Cluster, name))?.metadata).healthChecks
+        : undefined;
+      // An ended staged upgrade may name a cluster that is in another one now.
+      const isOwn = status !== undefined && !hasEnded(status) && state !== State.SKIPPED;
+      if (isOwn && runs.get(name)?.text !== text) runs.delete(name);
+      const { startedMs: lastMs = -Infinity } = runs.get(name) ?? {};
+      const isDue = lastMs < stepStartedMs || Math.abs(nowMs - lastMs) >= INTERVAL_MS;
+      if (text !== undefined && isDue) due.push({ name, text, lastMs: Math.max(0, lastMs) });
+    }
+    await Promise.all(
+      due.sort((a, b) => a.lastMs - b.lastMs).slice(0, BATCH).map(async ({ name, text }) => {
+        runs.set(name, { text, startedMs: nowMs, ...await run(ports, name, text, reader, signal) });
+      }),
+    );
+    return runs;
+  };
+}
+
+async function run(
+  ports: CheckPorts,
+  cluster: string,
+  text: string,
+  reader: Reader,
+  signal: AbortSignal,
+): Promise<Pick<CheckRun, "problem" | "hasFailed">> {
+  const target = await findKubernetesTarget(cluster, reader);
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(RUN_MS)]);
+  const problems = await Promise.all(
+    listHealthChecks(text).map(async (check) => {
+      const question = { cluster, target, check, sinceMs: 0, maxAgeMs: 0 };
+      const result = await askCheck(ports, question, limited).then(
+        (answer) => answer.result,
+        (error) => {
+          if (signal.aborted || !limited.aborted) throw error;
+          return { kind: "unanswered", cause: "it takes too long" } as const;
+        },
+      );
+      if (result.kind === "passed") return [];
+      const hasFailed = result.kind === "failed";
+      const problem = hasFailed
+        ? `"${check.name}" fails: ${result.cause}`
+        : `"${check.name}" has no answer: ${result.cause}; fix that, or edit the check`;
+      return [{ problem, hasFailed }];
+    }),
+  );
+  return problems.flat().find(({ hasFailed }) => hasFailed) ?? problems.flat()[0] ?? {};
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, strictEqual } from "node:assert/strict";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ALL, startFleet } from "./testing_fleet.ts";
+
+Deno.test("a query judges the whole soak time: no answer holds, and a failure stops", async () => {
+  let values = ["0"];
+  await using prometheus = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    () => {
+      const result = values.map((value) => ({ value: [0, value] }));
+      return Response.json({ status: "success", data: { resultType: "vector", result } });
+    },
+  );
+  await using fleet = await startFleet();
+  const url = `http://127.0.0.1:${prometheus.addr.port}`;
+  const checks = [{ name: "errors", url, query: "errors", condition: "value < 1" }];
+  await fleet.declare("a", { [SETTINGS.healthChecks.key]: JSON.stringify(checks) });
+  const settings = { ...ALL.settings, soakSeconds: 600 };
+  await (await fleet.clientOf("ops@example.com", "Operator")).create({ ...ALL, settings });
+  await fleet.settle();
+  await fleet.finish("a");
+  strictEqual(await fleet.settle(), "running: upgraded pending pending");
+  values = ["3"];
+  await fleet.settle(60_000);
+  match(fleet.upgrade()?.message ?? "", /^waiting for a: health checks: "errors" fails: .* 3$/);
+  values = [];
+  await fleet.settle(60_000);
+  strictEqual(await fleet.settle(60 * 60_000), "running: upgraded pending pending");
+  match(fleet.upgrade()?.clusters[0]?.message ?? "", /"errors" has no answer/);
+  values = ["0"];
+  strictEqual(await fleet.settle(60_000), "running: upgraded upgrading pending");
+  values = ["3"];
+  await fleet.settle(60_000);
+  match(await fleet.settle(30 * 60_000) ?? "", /^failed: failed /);
+});
