@@ -9,13 +9,15 @@
  * accepts TCP connections. An unused balancer probes less often while watches of the cluster show
  * its upstreams healthy, because probes are most of the traffic of an idle site.
  *
+ * Workers that also know their control planes' own addresses use the same port for all of them. So
+ * the balancers share one more port, on which the client's address selects the cluster.
+ *
  * @module
  */
 
 import type { Clock } from "../lib/base/clock.ts";
 import type { Logger } from "../lib/base/log.ts";
-import { backoffMs } from "../lib/base/retry.ts";
-import type { StreamListener } from "../lib/rpc/stream/stream.ts";
+import type { ByteStream, StreamListener } from "../lib/rpc/stream/stream.ts";
 import { pipeBoth } from "../lib/rpc/stream/pipe.ts";
 import {
   type UpstreamCheck,
@@ -23,6 +25,7 @@ import {
   type UpstreamsOptions,
   watchUpstreams,
 } from "./upstreams.ts";
+import { keepListening, type Listening } from "./listening.ts";
 import { trackUsage } from "./usage.ts";
 
 /** The network on which load balancers listen and connect to upstreams. */
@@ -36,6 +39,8 @@ export interface BalancerEntry {
   readonly port: number;
   /** `address:port`, IPv6 addresses in brackets. */
   readonly upstreams: readonly string[];
+  /** Whether its clients also use the shared port. */
+  readonly isShared?: boolean;
 }
 
 /** The health of one load balancer. */
@@ -46,6 +51,8 @@ export interface BalancerHealth {
   readonly healthy: boolean;
   /** Why upstreams are unhealthy; empty if all are healthy. */
   readonly reason: string;
+  /** Why the shared port is needed and not served. */
+  readonly sharedPortError?: string;
 }
 
 /** A set of load balancers, identified by ID. */
@@ -69,6 +76,8 @@ export interface BalancersOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly check: UpstreamCheck;
+  /** The shared port, and the ID of the balancer for a client's address. */
+  readonly shared?: { readonly port: number; idOf(address: string): string | undefined };
   /**
    * Whether watches show this many healthy upstreams, without a change since the last call, and no
    * other client depends on the probes. Without it, probes never rest.
@@ -89,13 +98,13 @@ const PROBE_DOWN_EVERY_MS = 1_000;
  */
 const ROUNDS_PER_SECOND = { healthy: 4, unhealthy: 50 };
 const STOPPED_HEALTH: BalancerHealth = { stopped: true, healthy: false, reason: "" };
-const LISTEN_BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
 type ProbeHooks = Pick<UpstreamsOptions, "onChange" | "pauseMs">;
 
 interface RunningEntry {
   readonly port: number;
   setUpstreams(upstreams: readonly string[]): void;
+  serve(client: ByteStream): void;
   health(): BalancerHealth;
   close(): void;
 }
@@ -119,25 +128,56 @@ export function createBalancers(options: BalancersOptions): Balancers {
       return Math.max(probeEveryMs, (running.size - 1) * 1000 / ROUNDS_PER_SECOND.healthy);
     },
   });
+  const sharing = new Set<string>();
+  const stop = new AbortController();
+  // Opened only when needed, because another program on the host may want the port.
+  let sharedPort: Listening | undefined;
+  const share = (id: string): void => {
+    const { shared } = options;
+    if (shared === undefined) return;
+    sharing.add(id);
+    sharedPort ??= keepListening(shared.port, options, {
+      id: `shared port ${shared.port}`,
+      accept: ({ stream, remoteAddress }) => {
+        const owner = shared.idOf(remoteAddress);
+        const entry = owner === undefined ? undefined : running.get(owner);
+        if (entry === undefined) stream.close();
+        else entry.serve(stream);
+      },
+      onChange: () => sharing.forEach((each) => shareOf(each).onChange()),
+      signal: stop.signal,
+    });
+  };
   const remove = (id: string): void => {
     down.delete(id);
+    sharing.delete(id);
     running.get(id)?.close();
     running.delete(id);
   };
   return {
     put: (id, entry) => {
       const present = running.get(id);
-      if (present?.port === entry.port) return present.setUpstreams(entry.upstreams);
-      remove(id);
-      running.set(id, startEntry(id, entry, options, shareOf(id)));
+      if (present?.port === entry.port) present.setUpstreams(entry.upstreams);
+      else {
+        remove(id);
+        running.set(id, startEntry(id, entry, options, shareOf(id)));
+      }
+      if (entry.isShared) share(id);
     },
     remove,
-    health: (id) => running.get(id)?.health() ?? STOPPED_HEALTH,
+    health: (id) => {
+      const sharedPortError = sharing.has(id) && sharedPort?.error();
+      const health = running.get(id)?.health() ?? STOPPED_HEALTH;
+      return sharedPortError ? { ...health, sharedPortError } : health;
+    },
     onChange: (listener, signal) => {
       listeners.add(listener);
       signal.addEventListener("abort", () => listeners.delete(listener), { once: true });
     },
-    close: () => [...running.keys()].forEach(remove),
+    close: () => {
+      stop.abort();
+      [...running.keys()].forEach(remove);
+    },
   };
 }
 
@@ -159,50 +199,26 @@ function startEntry(
     ...share,
     signal,
   });
-  let isListening = false;
-  const serve = async (listener: StreamListener): Promise<void> => {
-    if (signal.aborted) return listener.close();
-    const close = (): void => listener.close();
-    signal.addEventListener("abort", close, { once: true });
-    isListening = true;
-    share.onChange();
-    try {
-      for await (const { stream: client } of listener) {
-        void usage.during(client, async (tracked) => {
-          const server = await upstreams.connect();
-          return server === undefined ? client.close() : await pipeBoth(tracked, server, signal);
-        });
-      }
-    } finally {
-      signal.removeEventListener("abort", close);
-      isListening = false;
-      share.onChange();
-    }
-  };
-  const serveUntilStopped = async (): Promise<void> => {
-    for (let attempt = 1; !signal.aborted; attempt++) {
-      try {
-        await serve(await net.listen(entry.port));
-        attempt = 0;
-      } catch (error) {
-        log.warn("kubernetes API load balancer cannot listen on its port; retrying", {
-          id,
-          attempt,
-          error,
-        });
-      }
-      await clock.sleep(backoffMs(Math.max(attempt, 1), LISTEN_BACKOFF), signal);
-    }
-  };
-  void serveUntilStopped();
+  const serve = (client: ByteStream): void =>
+    void usage.during(client, async (tracked) => {
+      const server = await upstreams.connect();
+      return server === undefined ? client.close() : await pipeBoth(tracked, server, signal);
+    });
+  const own = keepListening(entry.port, { net, clock, log }, {
+    id,
+    accept: ({ stream }) => serve(stream),
+    onChange: share.onChange,
+    signal,
+  });
   return {
     port: entry.port,
+    serve,
     setUpstreams: (wanted) => {
       count = wanted.length;
       upstreams.set(wanted);
     },
     health: () => ({
-      stopped: !isListening,
+      stopped: !own.isListening(),
       healthy: upstreams.isAnyHealthy(),
       reason: upstreams.reasons().join("; "),
     }),

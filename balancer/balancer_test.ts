@@ -301,3 +301,42 @@ Deno.test("probes rest only while a balancer is unused and watches show it healt
   deepStrictEqual([await probesIn(30), await probesIn(10)], [1, 10]);
   strictEqual(balancers.health("c").healthy, false);
 });
+
+Deno.test("the shared port serves each client with its own balancer, once the port is free", async () => {
+  const base = loopbackNet();
+  const [a, b] = [startUpstream("a"), startUpstream("b")];
+  let [owner, isTaken, attempts, port]: [string | undefined, boolean, number, number] = [
+    "a",
+    true,
+    0,
+    0,
+  ];
+  const listen = async (wanted: number) => {
+    if (wanted === 6443 && ++attempts && isTaken) throw new Error("address in use");
+    const listener = await base.listen(wanted);
+    if (wanted === 6443) port = listener.port;
+    return listener;
+  };
+  const balancers = createBalancers({
+    ...{ net: { ...base, listen }, clock: systemClock, log: silentLogger, check: accepting(base) },
+    shared: { port: 6443, idOf: (address) => address === "127.0.0.1" ? owner : undefined },
+  });
+  const entryOf = ({ listener }: Upstream) => ({ port: 1, upstreams: [`[::1]:${listener.port}`] });
+  balancers.put("a", entryOf(a));
+  await until(() => balancers.health("a").healthy);
+  strictEqual(attempts, 0);
+  balancers.put("a", { ...entryOf(a), isShared: true });
+  balancers.put("b", { ...entryOf(b), isShared: true });
+  await until(() => balancers.health("b").sharedPortError !== undefined);
+  match(balancers.health("b").sharedPortError ?? "", /address in use/);
+  isTaken = false;
+  await until(() => port !== 0 && balancers.health("b").healthy);
+  strictEqual(balancers.health("b").sharedPortError, undefined);
+  for (const [client, answer] of [["a", "a"], ["b", "b"], ["gone", ""], [undefined, ""]]) {
+    owner = client;
+    strictEqual(await ask(port), answer);
+  }
+  balancers.close();
+  a.listener.close();
+  b.listener.close();
+});

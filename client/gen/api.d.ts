@@ -827,11 +827,12 @@ export interface Schemas {
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
   "batuta.OutcomeBaseline": { checks: string[]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
+  "batuta.OwnAddresses": { byMachine: Record<string, string> };
   "batuta.OwnersReply": { warnings: string[] };
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
   "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string; templates: Record<string, string> };
-  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean };
+  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean; ownAddresses: Record<string, string> };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
@@ -1071,7 +1072,7 @@ export interface Schemas {
   "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string; bootsWithoutServer: boolean };
   "specs.ClusterDiagnosticsSpec": { nodes: Schemas["specs.ClusterDiagnosticsSpec.Node"][] };
   "specs.ClusterDiagnosticsSpec.Node": { id: string; numDiagnostics: number };
-  "specs.ClusterEndpointSpec": { managementAddresses: string[] };
+  "specs.ClusterEndpointSpec": { managementAddresses: string[]; ownAddresses?: Schemas["batuta.OwnAddresses"] };
   "specs.ClusterKubernetesManifestsStatusSpec": { groups: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.GroupStatus"]>; outOfSync: number; total: number; lastError: string };
   "specs.ClusterKubernetesManifestsStatusSpec.GroupStatus": { phase: "UNKNOWN" | "PENDING" | "PROGRESSING" | "APPLIED" | "DELETING"; mode: "UNKNOWN" | "FULL" | "ONE_TIME"; manifests: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus"]> };
   "specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus": { phase: "UNKNOWN" | "PENDING" | "APPLIED" | "DELETING"; kind: string; name: string; namespace: string; group: string };

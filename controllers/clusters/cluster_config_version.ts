@@ -90,9 +90,9 @@ export function planClusterConfigVersion(
   const spec = {
     allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, features),
     // An import must generate the configurations that the machines run.
-    bootsWithoutServer: !isImporting(metadata) &&
-      (settingsOf(metadata).bootWithoutServer ?? current?.spec.bootsWithoutServer ??
-        policy?.spec.bootWithoutServer === true),
+    bootsWithoutServer: settingsOf(metadata).bootWithoutServer ??
+      current?.spec.bootsWithoutServer ??
+      (policy?.spec.bootWithoutServer === true && !isImporting(metadata)),
   };
   const pin = (version: string, initialVersion = "") =>
     ({ kind: "write", annotations, spec: { ...spec, version, initialVersion } }) as const;

@@ -1,18 +1,48 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Lists the tunnel addresses of a cluster's control planes. @module */
+/** Lists the addresses of a cluster's control planes: in the tunnel, and their own. @module */
 
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
-import { type FactsOf, many } from "../../lib/cosi/inputs.ts";
+import {
+  derived,
+  type FactsOf,
+  many,
+  onDemand,
+  one,
+  quiet,
+  unread,
+} from "../../lib/cosi/inputs.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
+import { ClusterMove } from "../../resources/cluster/handover.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { listOwnAddresses, OWN_ADDRESS_SOURCES } from "./own_addresses.ts";
+
+const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
 const INPUTS = {
-  controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
+  controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, CONTROL_PLANE),
+  ownAddresses: derived({
+    version: one(ClusterConfigVersion),
+    current: quiet(one(ClusterEndpoint)),
+    /** Written before the Cluster. */
+    move: quiet(one(ClusterMove)),
+    nodes: many(MachineSetNode, LABEL_CLUSTER, CONTROL_PLANE),
+    reported: unread(many(MachineStatus, LABEL_CLUSTER)),
+    state: onDemand(...OWN_ADDRESS_SOURCES),
+  }, ({ version, current, move, nodes, state }) => {
+    const stored = current?.spec.ownAddresses?.byMachine;
+    // The list outlasts the setting, because workers use it until they are reconfigured.
+    if (stored === undefined && !version?.spec.bootsWithoutServer) return undefined;
+    const known = { ...move?.spec.pinned?.ownAddresses, ...stored };
+    return listOwnAddresses(nodes.map(({ metadata }) => metadata), known, state);
+  }),
 };
 
 export function clusterEndpointController(): Controller {
@@ -31,13 +61,16 @@ export function clusterEndpointController(): Controller {
  */
 export function planClusterEndpoint(
   _cluster: Resource<typeof Cluster>,
-  { controlPlanes }: FactsOf<typeof INPUTS>,
+  { controlPlanes, ownAddresses }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ClusterEndpoint> {
   const staying = controlPlanes.filter(({ spec }) => !spec.isRemoved);
   const serving = staying.some(({ spec }) => spec.ready) ? staying : controlPlanes;
   const addresses = serving.map(({ spec }) => spec.managementAddress);
   return {
     kind: "write",
-    spec: { managementAddresses: addresses.filter((address) => address !== "") },
+    spec: {
+      managementAddresses: addresses.filter((address) => address !== ""),
+      ...ownAddresses && { ownAddresses: { byMachine: ownAddresses } },
+    },
   };
 }

@@ -15,7 +15,10 @@ function listedOf(...states: readonly ("ready" | "unready" | "leaving")[]): unkn
       isRemoved: state === "leaving",
     })
   );
-  const plan = planClusterEndpoint(fakeResource(Cluster, "c", {}), { controlPlanes });
+  const plan = planClusterEndpoint(fakeResource(Cluster, "c", {}), {
+    controlPlanes,
+    ownAddresses: undefined,
+  });
   return plan.kind === "write" && plan.spec.managementAddresses;
 }
 

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { WORKER_API_PORT } from "../../lib/base/tunnel.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { every, type FactsOf, type Input, many, one, quiet } from "../../lib/cosi/inputs.ts";
 import { type Plan, wait } from "../../lib/cosi/plan.ts";
@@ -76,7 +77,8 @@ export function planLoadBalancerConfig(
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
   const current = balancers.find(({ metadata }) => metadata.id === cluster.metadata.id);
-  const takenPorts = new Set(balancers.map(({ spec }) => Number(spec.bindPort)));
+  const takenPorts = new Set(balancers.map(({ spec }) => Number(spec.bindPort)))
+    .add(WORKER_API_PORT);
   // A cluster from another server keeps its endpoint, which has the same address in the tunnel.
   const own = settingsOf(cluster.metadata).endpoint?.split(`https://[${address}]:`);
   const wanted = Number(own?.[1]);

@@ -8,11 +8,12 @@
 
 import type { BalancerEntry, BalancerHealth } from "../../balancer/balancer.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
-import { type FactsOf, one, outside } from "../../lib/cosi/inputs.ts";
+import { derived, type FactsOf, one, outside } from "../../lib/cosi/inputs.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import {
+  ClusterEndpoint,
   LoadBalancerConfig,
   LoadBalancerStatus,
 } from "../../resources/cluster/cluster_endpoint.ts";
@@ -30,6 +31,10 @@ export interface BalancerPort {
 function inputsOf(balancers: BalancerPort) {
   return {
     cluster: one(ClusterStatus),
+    isShared: derived(
+      { endpoint: one(ClusterEndpoint) },
+      ({ endpoint }) => endpoint?.spec.ownAddresses !== undefined,
+    ),
     health: outside((id) => balancers.health(id)),
   };
 }
@@ -67,7 +72,7 @@ export function loadBalancerStatusController(
 /** Decides whether the load balancer runs, and reports its health. */
 export function planLoadBalancerStatus(
   { metadata, spec }: Resource<typeof LoadBalancerConfig>,
-  { cluster, health }: LoadBalancerFacts,
+  { cluster, isShared, health }: LoadBalancerFacts,
 ): Plan<typeof LoadBalancerStatus, BalancerAction> {
   const labels = { [LABEL_CLUSTER]: metadata.id };
   if (cluster?.spec.hasConnectedControlPlanes !== true) {
@@ -79,13 +84,15 @@ export function planLoadBalancerStatus(
       waiting: ClusterReason.ControlPlaneDisconnected(),
     };
   }
+  const entry = { port: Number(spec.bindPort), upstreams: spec.endpoints, isShared };
+  const waiting = health.reason !== ""
+    ? ClusterReason.KubernetesAPINotReady(health.reason)
+    : health.sharedPortError && ClusterReason.WorkerPortUnavailable(health.sharedPortError);
   return {
     kind: "write",
     labels,
-    action: { kind: "put", entry: { port: Number(spec.bindPort), upstreams: spec.endpoints } },
+    action: { kind: "put", entry },
     spec: { stopped: health.stopped, healthy: health.healthy },
-    ...(health.reason === ""
-      ? {}
-      : { waiting: ClusterReason.KubernetesAPINotReady(health.reason) }),
+    ...waiting && { waiting },
   };
 }

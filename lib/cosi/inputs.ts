@@ -150,6 +150,19 @@ export function partitioned<T extends ResourceType>(
   return { mapped: mapped.map((each) => ({ ...each, partsOf: ofRaw })), read };
 }
 
+/** Like {@linkcode one}, but only a change of this part causes a reconcile. */
+export function narrowed<T extends ResourceType>(
+  type: T,
+  partOf: (spec: Resource<T>["spec"] | undefined) => unknown,
+): Input<T, Found<T>, Identified> {
+  const { mapped, read } = one(type);
+  const partsOf: Mapped["partsOf"] = (raw) => ({
+    shared: partOf(raw?.decode<T["schema"]>(type.schema)),
+    own: [],
+  });
+  return { mapped: mapped.map((each) => ({ ...each, partsOf })), read };
+}
+
 /**
  * All resources whose label names the primary, sorted by ID.
  *

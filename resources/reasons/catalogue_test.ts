@@ -72,7 +72,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict GitSecretMissing
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
-    KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
+    KubernetesUpgradeFailed WorkerPortUnavailable LoadBalancerPortsExhausted MachineCredentialsMismatch
     ChangeUntested CNIMissing
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine

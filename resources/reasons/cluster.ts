@@ -91,6 +91,15 @@ export const ClusterReason = defineReasons({
     description: "Each cluster needs one port for the load balancer of its Kubernetes API.",
     nextStep: "Widen `loadBalancer.portRange` in the server's configuration.",
   },
+  WorkerPortUnavailable: {
+    severity: "actionRequired",
+    message: (detail: string) =>
+      `the server cannot listen on port 6443 of its tunnel address: ${detail}`,
+    description: "Workers use this port when they cannot reach a control plane directly.",
+    nextStep:
+      "Bind the other listener on port 6443 to `0.0.0.0` or to one address instead of `[::]`, " +
+      "or set `wireguard.mode: user`.",
+  },
   KubernetesAPINotReady: {
     severity: "progress",
     isSummary: true,

@@ -5,6 +5,8 @@
 import process from "node:process";
 import { createBalancers } from "../../balancer/balancer.ts";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
+import { WORKER_API_PORT } from "../../lib/base/tunnel.ts";
+import { clusterAt } from "../join/machine_at.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import { createNodePort } from "../../controllers/clusters/allocation/node_port.ts";
 import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
@@ -134,7 +136,8 @@ export function startControllers(
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { log, telemetry, cleanup, registry, fail } = context;
   const { check, isSteady } = kubernetes;
-  const balancers = createBalancers({ net: tunnel.net, clock, log, check, isSteady });
+  const shared = { port: WORKER_API_PORT, idOf: (address: string) => clusterAt(state, address) };
+  const balancers = createBalancers({ net: tunnel.net, clock, log, check, isSteady, shared });
   cleanup.defer(() => balancers.close());
   const controllers = controllerCatalogue({
     clock,

@@ -11,6 +11,7 @@ import { dirname } from "node:path";
 import { systemClock } from "../../lib/base/clock.ts";
 import type { PortRange } from "../../lib/base/port_range.ts";
 import type { Secret } from "../../lib/base/redact.ts";
+import { WORKER_API_PORT } from "../../lib/base/tunnel.ts";
 import { periodic } from "../../lib/cosi/engine/reconciler.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
@@ -139,7 +140,13 @@ export async function startMachineChannel(
  * The ports that machines may connect to: the server's services and the clusters' load balancers.
  */
 function openPorts(config: Context["config"]): PortRange[] {
-  const own = [EVENTS_PORT, LOGS_PORT, TRUSTD_PORT, ...optionalTunnelPorts(config)];
+  const own = [
+    EVENTS_PORT,
+    LOGS_PORT,
+    TRUSTD_PORT,
+    WORKER_API_PORT,
+    ...optionalTunnelPorts(config),
+  ];
   return [...own.map((port) => ({ first: port, last: port })), config.loadBalancer.portRange];
 }
 

@@ -11,6 +11,7 @@ import { SERVER_TUNNEL_ADDRESS } from "../../lib/base/tunnel.ts";
 import { stringsOf } from "./adoption/findings.ts";
 import { isJoinDocument } from "./adoption/join_documents.ts";
 import { type ConfigModel, encodeConfig, loadConfig, type ModelDocument } from "./config_load.ts";
+import { WORKER_ENDPOINT } from "./generate/worker_endpoint.ts";
 import type { Fields } from "./schema/decode.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { secretsHeaderOf } from "./secret_values.ts";
@@ -146,7 +147,8 @@ export function detachConfig(config: string, services: ServerServices): Detached
     // The header lets the server redact the configuration for as long as it reaches the machine.
     text: secretsHeaderOf(config) + encodeConfig(model),
     removed: detacher.removed,
-    leftovers: stringsOf(model).filter(([place, text]) => isTunnelUrl(text) && !KEPT.test(place))
+    leftovers: stringsOf(model)
+      .filter(([place, text]) => isTunnelUrl(text) && !KEPT.test(place) || text === WORKER_ENDPOINT)
       .map(([place]) => place),
     usesKubeSpan: model.some(({ kind, value }) =>
       valueAt(value, kind === "KubeSpanConfig" ? "enabled" : "machine.network.kubespan.enabled")

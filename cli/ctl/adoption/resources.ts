@@ -141,6 +141,7 @@ function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, s
       ...annotationsOf(plan.settings, {}),
       [ANNOTATION_VERSION_CONTRACT]: formatContract(plan.contract),
       [SETTINGS.endpoint.key]: plan.endpoint,
+      ...plan.bootsWithoutServer && { [SETTINGS.bootWithoutServer.key]: "true" },
       ...(plan.clusterName === name ? {} : { [SETTINGS.talosClusterName.key]: plan.clusterName }),
     },
   });

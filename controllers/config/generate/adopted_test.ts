@@ -13,6 +13,7 @@ import { contractOf } from "../../../talos/config/contract.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { generateConfig } from "../../../talos/config/generate/generate.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
+import { withBootSettings } from "../../../talos/config/generate/without_server.ts";
 import { checkUserPatch } from "../../../talos/config/patch/forbidden.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
@@ -252,5 +253,27 @@ Deno.test("an empty section of an adopted configuration stays", () => {
   adopt(
     configOf("controlplane", 14),
     configOf("worker", 14, [{ cluster: { controllerManager: {} } }]),
+  );
+});
+
+Deno.test("a cluster whose workers have another server's host entries is adopted as it runs", () => {
+  for (const minor of [13, 14]) {
+    const route = { addresses: ["192.0.2.1", "192.0.2.2"], usesName: true };
+    const complete = (type: MachineType) =>
+      withBootSettings(
+        configOf(type, minor),
+        contractOf(1, minor),
+        type === "worker" ? route : undefined,
+      );
+    const plan = planAdoption(machinesOf([complete("controlplane"), complete("worker")]), JOIN);
+    deepStrictEqual([plan.blockers, plan.bootsWithoutServer], [[], true]);
+    for (const machine of plan.machines) {
+      const generated = generateAdopted(plan, machine, { controlPlanes: route.addresses });
+      deepStrictEqual(differences(loadConfig(generated), loadConfig(machine.config)), []);
+    }
+  }
+  strictEqual(
+    adopt(configOf("controlplane", 13), configOf("worker", 13)).bootsWithoutServer,
+    false,
   );
 });

@@ -8,12 +8,15 @@ import { ClusterMachineConfig } from "../../../resources/config/machine_config.t
 import type { InstallImageSource } from "../install/install_image.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "./config_plan.ts";
 
-export function clusterMachineConfigController(source: InstallImageSource): Controller {
+export function clusterMachineConfigController(
+  source: InstallImageSource,
+  { isPreview = false } = {},
+): Controller {
   return defineController({
     name: "config.ClusterMachineConfigController",
     primary: ClusterMachine,
     inputs: CONFIG_INPUTS,
     output: ClusterMachineConfig,
-    plan: (machine, facts) => planClusterMachineConfig(machine, facts, source),
+    plan: (machine, facts) => planClusterMachineConfig(machine, facts, source, isPreview),
   });
 }

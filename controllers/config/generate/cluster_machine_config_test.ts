@@ -35,6 +35,7 @@ const NOTHING: ConfigFacts = {
   version: undefined,
   credentials: undefined,
   balancer: undefined,
+  controlPlanes: undefined,
   joinConfig: undefined,
   genOptions: undefined,
   installDisk: undefined,

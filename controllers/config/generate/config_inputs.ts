@@ -3,7 +3,7 @@
 /** The inputs of the generator, and those among them that only a user changes. @module */
 
 import { createHash } from "node:crypto";
-import { type FactsOf, one, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, one, parent, siblings } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -19,7 +19,6 @@ import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigStatus,
   MachineConfigGenOption,
 } from "../../../resources/config/machine_config.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
@@ -31,6 +30,7 @@ import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { pinnedCredentials } from "../install/factory_credentials.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
+import { APPLIED_CONFIG, CONTROL_PLANE_ADDRESSES } from "./worker_route.ts";
 import { EFFECTIVE_PATCHES } from "./held_patches.ts";
 
 const VERSION = parent(ClusterConfigVersion, LABEL_CLUSTER);
@@ -44,6 +44,7 @@ export const CONFIG_INPUTS = {
   /** The client certificate for calls to the configured machine. */
   credentials: parent(TalosConfig, LABEL_CLUSTER),
   balancer: parent(LoadBalancerConfig, LABEL_CLUSTER),
+  controlPlanes: CONTROL_PLANE_ADDRESSES,
   joinConfig: one(MachineJoinConfig),
   genOptions: one(MachineConfigGenOption),
   installDisk: one(MachineInstallDiskStatus),
@@ -53,7 +54,7 @@ export const CONFIG_INPUTS = {
   site: CLUSTER_SITE,
   settings: MACHINE_SETTINGS,
   current: one(ClusterMachineConfig),
-  status: quiet(one(ClusterMachineConfigStatus)),
+  status: APPLIED_CONFIG,
 };
 
 /** The inputs of a configuration, in addition to the ClusterMachine. */

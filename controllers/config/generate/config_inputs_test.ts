@@ -61,6 +61,10 @@ function seriesOf(version: string): Record<keyof ConfigFacts | "machine", Member
     const { spec } = fakeResource(SiteRevision, "1", { timeServers: [server] });
     return { site: { revision: "1", settings: spec, secrets: new Map() } };
   };
+  const listing = (...controlPlanes: string[]) => ({
+    version: fakeResource(ClusterConfigVersion, "c", { version, bootsWithoutServer: true }),
+    controlPlanes,
+  });
   const endpoint = ["endpoint", "https://k8s.example:6443"] as const;
   const issuer = ["issuer", "https://old.example:6443"] as const;
   const installImage = { talosVersion: "v1.13.9", platform: "metal", schematicId: "other" };
@@ -90,6 +94,7 @@ function seriesOf(version: string): Record<keyof ConfigFacts | "machine", Member
     ),
     factory: [[login("first"), login("second")]],
     balancer: each({ balancer: fakeResource(LoadBalancerConfig, "c", { siderolinkEndpoint }) }),
+    controlPlanes: [[listing("192.0.2.1"), listing("192.0.2.2", "2001:db8::3"), {}]],
     joinConfig: each({ joinToken: "renewed" }),
     genOptions: each({ genOptions: fakeResource(MachineConfigGenOption, "m", { installImage }) }),
     installDisk: each({
@@ -121,7 +126,7 @@ for (const [contract, isWorker] of [["v1.13", false], ["v1.14", false], ["v1.13"
         let before = start;
         for (const [at, change] of series.entries()) {
           const inputs = { contract, isWorker, ...change };
-          const fresh = generateMember(inputs);
+          const fresh = generateMember({ ...inputs, status });
           strictEqual(fresh.spec.generationError, "", name);
           const data = new TextEncoder().encode(older(new TextDecoder().decode(before.data)));
           const current = fakeResource(ClusterMachineConfig, "m", { ...before, data });

@@ -43,6 +43,7 @@ import { embeddedDiscoveryPatch } from "../../../talos/config/embedded_discovery
 import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { generateManagedBase } from "../../../talos/config/generate/managed.ts";
+import { routeInText, type WorkerRoute } from "../../../talos/config/generate/worker_endpoint.ts";
 import { endpointPatches } from "../../../talos/config/generate/endpoint_patch.ts";
 import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 import { defaultLayout, type Layout } from "../../../talos/config/generate/layout.ts";
@@ -51,8 +52,15 @@ import { factoryLoginOf } from "../install/factory_credentials.ts";
 import { imageOfMachine, type InstallImageSource } from "../install/install_image.ts";
 import { type SiteSettings, withSite } from "../../../talos/config/site.ts";
 import { completeConfig } from "./complete_config.ts";
-import { CONFIG_INPUTS, type ConfigFacts, hashAttempt, talosOfMachine } from "./config_inputs.ts";
+import {
+  CONFIG_INPUTS,
+  type ConfigFacts,
+  hashAttempt,
+  hashUserInputs,
+  talosOfMachine,
+} from "./config_inputs.ts";
 import { findKeptConfig, nextOrigin, staysRefused } from "./kept_config.ts";
+import { decideRoute } from "./worker_route.ts";
 import { knownDriftOf } from "./known_drift.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
@@ -61,11 +69,16 @@ import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document
 
 export { CONFIG_INPUTS, type ConfigFacts };
 
-/** Generates the configuration, or waits for a missing input. */
+/**
+ * Generates the configuration, or waits for a missing input.
+ *
+ * @param isPreview Generates the last configuration of a change that takes two steps.
+ */
 export function planClusterMachineConfig(
   machine: Resource<typeof ClusterMachine>,
   facts: ConfigFacts,
   source: InstallImageSource,
+  isPreview = false,
 ): Plan<typeof ClusterMachineConfig> {
   const { secrets, version, balancer, joinConfig, genOptions, installDisk, patches } = facts;
   if (version === undefined) {
@@ -84,6 +97,9 @@ export function planClusterMachineConfig(
   if (awaitsEndpoint(facts.cluster?.metadata)) {
     return wait(ClusterReason.WaitingForDependency("the endpoint of the running cluster"));
   }
+  const address = addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint);
+  const route = findRoute(machine, facts, address, isPreview);
+  if (route === "unknown") return wait(WAITING_FOR_ADDRESSES);
   if (joinConfig === undefined) {
     return wait(ClusterReason.WaitingForDependency("the machine's join configuration"));
   }
@@ -114,14 +130,11 @@ export function planClusterMachineConfig(
   const login = factoryLoginOf(facts.factory, since(parseContract(version.spec.version), 12));
   const own = login.patches.map((patch) => JSON.stringify(patch));
   const values = new Map([...found, ...login.secrets, ...facts.site?.secrets ?? []]);
-  const upgradedTo = talosOfMachine(facts);
-  // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
-  const isNewer = talosMinor(upgradedTo) > talosMinor(version.spec.version) ||
-    isNewerThanSchema(upgradedTo) && talosMinor(upgradedTo) === talosMinor(version.spec.version);
-  const talos = isNewer ? upgradedTo : version.spec.version;
+  const talos = readerVersionOf(talosOfMachine(facts), version.spec.version);
   const generateWith = (texts: readonly string[]): string =>
     generate(machine, { secrets, version, joinConfig }, [...own, ...texts], {
-      address: addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint),
+      address,
+      route,
       clusterName: settingsOf(facts.cluster?.metadata).talosClusterName,
       layout: facts.settings.secretDocuments,
       hasPodAdmin: hasPodAdmin(facts.cluster?.metadata),
@@ -136,12 +149,38 @@ export function planClusterMachineConfig(
   const platform = genOptions?.spec.installImage?.platform ?? "";
   const complete = (texts: readonly string[], kept?: string) =>
     completeConfig(generateWith(texts), values, { talos, platform }, kept);
-  return planWrite(machine, { ...facts, secrets, version, patches }, disk, complete);
+  return planWrite(machine, { ...facts, secrets, version, patches, route }, disk, complete);
+}
+
+/** Patches may use fields of the upgraded Talos version; generated fields follow the contract. */
+function readerVersionOf(upgradedTo: string, contract: string): string {
+  const isNewer = talosMinor(upgradedTo) > talosMinor(contract) ||
+    isNewerThanSchema(upgradedTo) && talosMinor(upgradedTo) === talosMinor(contract);
+  return isNewer ? upgradedTo : contract;
+}
+
+const WAITING_FOR_ADDRESSES = ClusterReason.WaitingForDependency("the control planes' addresses");
+
+/** Only a worker whose endpoint would be the server's load balancer has a route. */
+function findRoute(
+  { metadata: { labels } }: Resource<typeof ClusterMachine>,
+  facts: ConfigFacts,
+  { endpoint }: ClusterAddress,
+  isPreview: boolean,
+): WorkerRoute | "unknown" | undefined {
+  const { version, balancer, controlPlanes: addresses } = facts;
+  if (!version?.spec.bootsWithoutServer || LABEL_CONTROL_PLANE_ROLE in labels) return undefined;
+  if (endpoint !== balancer?.spec.siderolinkEndpoint) return undefined;
+  if (addresses === undefined) return "unknown";
+  const route = decideRoute({ ...facts, addresses, inputsSha256: hashUserInputs(facts) });
+  return isPreview ? { ...route, usesName: true } : route;
 }
 
 function planWrite(
   machine: Resource<typeof ClusterMachine>,
-  facts: ConfigFacts & Pick<Sources, "secrets" | "version" | "patches">,
+  facts: ConfigFacts & Pick<Sources, "secrets" | "version" | "patches"> & {
+    readonly route: WorkerRoute | undefined;
+  },
   disk: string,
   complete: (patches: readonly string[], kept?: string) => ReturnType<typeof completeConfig>,
 ): Write<typeof ClusterMachineConfig> {
@@ -159,6 +198,7 @@ function planWrite(
     const origin = {
       ...nextOrigin(facts, isOutdated),
       knownDriftSha256: knownDriftOf(facts, spec),
+      isFirstStep: facts.route?.usesName === false && routeInText(text) !== undefined,
       heldPatches: [...patches.held ?? []],
     };
     return { kind: "write", labels, spec: { ...spec, origin } };
@@ -232,6 +272,7 @@ function generate(
   patches: readonly string[],
   install: {
     readonly address: ClusterAddress;
+    readonly route: WorkerRoute | undefined;
     readonly clusterName: string | undefined;
     readonly layout: Layout | undefined;
     readonly hasPodAdmin: boolean;
@@ -281,7 +322,9 @@ function generate(
   });
   const merged = install.hasPodAdmin ? withPodAdmin(applied) : applied;
   const sited = install.site ? withSite(merged, install.site, contract) : merged;
-  const patched = version.spec.bootsWithoutServer ? withBootSettings(sited, contract) : sited;
+  const patched = version.spec.bootsWithoutServer
+    ? withBootSettings(sited, contract, install.route)
+    : sited;
   checkHostname(patched);
   const { components } = machine.spec;
   return components === undefined ? patched : withVersions(patched, components);

@@ -31,6 +31,8 @@ import { planClusterMachineConfig } from "./config_plan.ts";
 /** What a user changes after the adoption. */
 export interface LaterChange {
   readonly contract?: string;
+  /** Their addresses, in a cluster whose endpoint is the server's load balancer. */
+  readonly controlPlanes?: string[];
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
@@ -38,7 +40,7 @@ export interface LaterChange {
 export function generateAdopted(
   plan: AdoptionPlan,
   machine: PlannedMachine,
-  { contract, annotations }: LaterChange = {},
+  { contract, annotations, controlPlanes }: LaterChange = {},
 ): string {
   const { id, layout, machineType } = machine;
   const cluster = fakeResource(Cluster, "c", {}, {
@@ -61,13 +63,16 @@ export function generateAdopted(
     settings: settingsOf(cluster.metadata),
     version: fakeResource(ClusterConfigVersion, "c", {
       version: contract ?? adopted,
+      bootsWithoutServer: plan.bootsWithoutServer,
       initialVersion: contract ? adopted : "",
     }),
     secrets: fakeResource(ClusterSecret, "c", {
       data: new TextEncoder().encode(bundleToJson(plan.bundle)),
     }),
     credentials: fakeResource(TalosConfig, "c", {}),
-    balancer: fakeResource(LoadBalancerConfig, "c", { siderolinkEndpoint: "https://[fd00::1]:1" }),
+    balancer: fakeResource(LoadBalancerConfig, "c", {
+      siderolinkEndpoint: controlPlanes ? plan.endpoint : "https://[fd00::1]:1",
+    }),
     joinConfig: fakeResource(MachineJoinConfig, id, { config: { config: JOIN } }),
     genOptions: fakeResource(MachineConfigGenOption, id, {
       installImage: { talosVersion, platform: "metal" },
@@ -79,6 +84,7 @@ export function generateAdopted(
     configSecrets: [...plan.secrets].map(([name, value]) =>
       fakeResource(ConfigSecret, `c/${name}`, { value })
     ),
+    controlPlanes,
     assignment: undefined,
     site: undefined,
     factory: undefined,

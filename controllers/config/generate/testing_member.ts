@@ -67,6 +67,7 @@ export function factsOf(inputs: MemberInputs): ConfigFacts {
   const patchIds = texts.map((_, at) => `p${at}`);
   return {
     cluster: undefined,
+    controlPlanes: undefined,
     assignment: undefined,
     configSecrets: [],
     site: undefined,

@@ -68,6 +68,7 @@ import {
 } from "../../safety/disruption/machine_node.ts";
 import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
+import { findWorkersBehind, WORKER_SOURCES, type WorkersBehind } from "./workers_behind.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
@@ -87,6 +88,7 @@ export const REMOVAL_INPUTS = {
   session: one(TalosSessionStatus),
   isObserved: OBSERVED,
   peers: OTHER_TARGETS,
+  workers: WORKER_SOURCES,
   ...KUBERNETES_TARGET_INPUTS,
 };
 
@@ -119,6 +121,8 @@ export interface RemovalFacts {
   readonly hasChecks?: boolean;
   /** The machine has no budget slot yet. */
   readonly isQueued?: boolean;
+  /** For a control plane that is about to leave etcd, while its removal can be canceled. */
+  readonly workersBehind?: WorkersBehind | undefined;
   /** The disks that a user has asked to wipe too. */
   readonly dataDisks?: readonly DataDisk[];
 }
@@ -210,6 +214,10 @@ export async function gatherRemovalFacts(
     hasChecks,
     isQueued: (await reader.find(MachineDisruption, machine.metadata.id))?.spec.step ===
       DisruptionStep.QUEUED,
+    workersBehind:
+      membership.etcd && step <= RemovalStep.ETCD && machine.metadata.phase === "running"
+        ? await findWorkersBehind(machine.metadata, reader, ports.clock.nowMs())
+        : undefined,
     nowMs: ports.clock.nowMs(),
     isObserved,
     isForced: forced !== undefined,

@@ -17,6 +17,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -47,6 +48,7 @@ import {
 import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { waitsForWorkers } from "./workers_behind.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -140,7 +142,9 @@ export function planRemoval(
       return {
         ...keep,
         waiting,
-        retryAfterMs: removal.check.refusal ? FINAL_CHECK_POLL_MS : REQUEUE_MS,
+        retryAfterMs: removal.check.refusal || removal.workersBehind
+          ? FINAL_CHECK_POLL_MS
+          : REQUEUE_MS,
       };
     }
     if (isCancelable) {
@@ -217,6 +221,13 @@ function etcdStep(situation: Situation): Outcome {
       situation,
       "the machine's member must leave etcd, but no control plane is connected: connect one",
     );
+  }
+  // A dead member captures no connection, and must leave etcd before its successor can join.
+  const behind = target && !isForced && !situation.progress.isCleared && removal.workersBehind;
+  if (behind && !removal.check.refusal && waitsForWorkers(behind, elapsedMs, removal.nowMs)) {
+    const names = listedNames(behind.machines, 3);
+    const waiting = RemovingMachine(`its address is being removed from the workers: ${names}`);
+    return { kind: "wait", waiting };
   }
   return unlessRefused({
     kind: "act",

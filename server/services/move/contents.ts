@@ -24,7 +24,10 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
+import {
+  ClusterEndpoint,
+  LoadBalancerConfig,
+} from "../../../resources/cluster/cluster_endpoint.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { DEFINITION } from "../../../resources/cluster/move_rules.ts";
 import { addressOf } from "../../../resources/cluster/own_endpoint.ts";
@@ -121,6 +124,7 @@ export function describeCluster(
   const withheld = secrets ? [] : MOVED_TYPES.filter(({ access }) => access === "hidden");
   const pinned = create(PinnedSettingsSchema, {
     installers: peekResource(state, ClusterImportStatus, name)?.spec.installers ?? {},
+    ownAddresses: peekResource(state, ClusterEndpoint, name)?.spec.ownAddresses?.byMachine ?? {},
     ...version && {
       contract: version.spec.version,
       initialContract: version.spec.initialVersion,

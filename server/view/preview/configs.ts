@@ -9,6 +9,7 @@
 
 import { messageOf } from "../../../lib/base/reason.ts";
 import { clusterConfigVersionController } from "../../../controllers/clusters/cluster_config_version.ts";
+import { clusterEndpointController } from "../../../controllers/clusters/cluster_endpoint.ts";
 import { planAssignment } from "../../../controllers/config/generate/assignment_plan.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
@@ -25,6 +26,7 @@ import type { Controller } from "../../../lib/cosi/controller.ts";
 import { mappedOf, readInputs } from "../../../lib/cosi/inputs.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,
@@ -68,9 +70,10 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
     pin: clusterConfigVersionController(),
     patches: clusterMachineConfigPatchesController({ textOf: patchText }),
     disk: machineInstallDiskStatusController(),
-    config: clusterMachineConfigController(installImages),
+    config: clusterMachineConfigController(installImages, { isPreview: true }),
   };
   const [collect, generate] = [stepOf(controllers.patches), stepOf(controllers.config)];
+  const [pin, list] = [stepOf(controllers.pin), stepOf(clusterEndpointController())];
   return {
     patchText,
     sourceTypes: [
@@ -81,7 +84,13 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
       ),
     ],
     hashInputs: (state, id) => hashInputs(state, id, installImages),
-    pinSources: stepOf(controllers.pin),
+    async pinSources(state, cluster) {
+      await pin(state, cluster);
+      // The entries of a list that exists follow the membership later, as an inert change.
+      if (!peekResource(state, ClusterEndpoint, cluster)?.spec.ownAddresses) {
+        await list(state, cluster);
+      }
+    },
     async collectPatches(state, id) {
       await collect(state, id);
       if (!peekResource(state, ClusterMachineConfigPatch, id)?.spec.missingVariables.length) return;
@@ -126,7 +135,7 @@ function stepOf(controller: Controller): (state: Overlay, id: string) => Promise
     if (primary === undefined) return "the machine is gone";
     const plan = controller.plan(
       primary,
-      await readInputs(controller.inputs, primary, readerOf(state)),
+      await readInputs(controller.inputs, primary, { ...readerOf(state), view: state }),
     );
     if (plan.kind !== "write") return plan.kind === "wait" ? messageOf(plan.reason) : plan.reason;
     if ("spec" in plan) derive(state, controller.output.type, id, plan);

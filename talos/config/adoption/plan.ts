@@ -12,10 +12,12 @@ import { maskValues } from "../../../lib/lang/secret_references.ts";
 import { talosMinor, versionOfImage } from "../../../lib/lang/version.ts";
 import { type ConfigModel, loadConfig } from "../config_load.ts";
 import { type Contract, contractOf, since } from "../contract.ts";
+import { draftOf } from "../convert/draft.ts";
 import { configFacts, parseDocuments } from "../documents.ts";
 import type { MachineType } from "../generate/input.ts";
 import { type Layout, layoutOf } from "../generate/layout.ts";
 import { generateManagedBase } from "../generate/managed.ts";
+import { routeInText, setHostEntries, setWorkerEndpoint } from "../generate/worker_endpoint.ts";
 import { COMPONENTS, settingsOf } from "../kubernetes_components.ts";
 import { applyPatches } from "../patch/patch.ts";
 import { podAdminNamespaces, withoutPodAdmin, withPodAdmin } from "../pod_admin.ts";
@@ -75,6 +77,8 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
   readonly secrets: ReadonlyMap<string, string>;
   /** The namespaces whose pods have the role `os:admin`; absent if no node grants it. */
   readonly podAdmin: readonly string[] | undefined;
+  /** Another server has given the workers host entries, which this server then maintains. */
+  readonly bootsWithoutServer: boolean;
   readonly machines: readonly PlannedMachine<M>[];
   /** Settings that are not carried over, without an effect on the running cluster. */
   readonly notes: readonly Finding[];
@@ -110,12 +114,18 @@ export function planAdoption<M extends RunningMachine>(
   const first = loaded.find(({ machineType }) => machineType === "controlplane");
   if (first === undefined) throw refusal("none of the nodes is a control plane");
   const layout = layoutOf(first.model);
-  const machines = loaded.map((each) => ({ ...each, layout: layoutOf(each.model, layout) }));
+  const identity = reading(first, () => identityOf(first.config));
+  const bootsWithoutServer = loaded.some(usesHostEntries);
+  const machines = loaded.map((each) => ({
+    ...each,
+    model: usesHostEntries(each) ? withoutRoute(each.model, identity.endpoint) : each.model,
+    layout: layoutOf(each.model, layout),
+  }));
   const podAdmin = machines.map(({ model }) => podAdminNamespaces(model)).find(Boolean);
   const versions = machines.map(({ name, talosVersion }) => [talosVersion, name] as const);
   const talosVersion = onlyVersion("Talos", versions);
   const shared = {
-    ...reading(first, () => identityOf(first.config)),
+    ...identity,
     kubernetesVersion: onlyVersion("Kubernetes", machines.flatMap(componentVersionsOf)),
   };
   const chosen = contract ?? bestContract(machines, shared, talosMinor(talosVersion));
@@ -142,6 +152,7 @@ export function planAdoption<M extends RunningMachine>(
     patches,
     secrets,
     podAdmin,
+    bootsWithoutServer,
     machines: planned,
     notes: findingsOf(
       planned,
@@ -172,6 +183,18 @@ function load(machine: RunningMachine): Pick<Loaded, "machineType" | "model"> {
     model,
     machineType: type === "controlplane" || type === "init" ? "controlplane" : "worker",
   };
+}
+
+function usesHostEntries({ config, machineType }: Pick<Loaded, "config" | "machineType">): boolean {
+  return machineType === "worker" && routeInText(config) !== undefined;
+}
+
+/** The server adds the route after all patches, so no patch is derived from it. */
+function withoutRoute(model: ConfigModel, endpoint: string): ConfigModel {
+  const draft = draftOf(model);
+  setHostEntries(draft, undefined);
+  setWorkerEndpoint(draft, endpoint);
+  return [...draft.values()];
 }
 
 function checkDistinct(machines: readonly RunningMachine[]): void {

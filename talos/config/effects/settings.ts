@@ -7,7 +7,17 @@ import { talosMinor } from "../../../lib/lang/version.ts";
 import { parseDocuments } from "../documents.ts";
 import { type NormalDocument, normalize } from "../convert/normalize.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { type Effect, EFFECT_OF_PATH, UNKNOWN_EFFECT } from "./table.ts";
+import {
+  CONTROL_PLANE_HOST,
+  HOST_ENTRIES,
+  isControlPlaneEntry,
+} from "../generate/worker_endpoint.ts";
+import {
+  CONTROL_PLANE_ENTRIES_EFFECT,
+  type Effect,
+  EFFECT_OF_PATH,
+  UNKNOWN_EFFECT,
+} from "./table.ts";
 import { isUnknownKind } from "../schema/unknown_document.ts";
 
 /** A field that has a value. */
@@ -98,7 +108,14 @@ function visit(
     const [ownPath, ownId] = [path + field, id + field];
     const effect = EFFECT_OF_PATH.get(ownId) ?? EFFECT_OF_PATH.get(ownPath) ??
       (SECTIONS.has(ownPath) ? undefined : unknownEffect(path));
-    if (effect?.keys !== undefined) {
+    if (effect !== undefined && ownPath === HOST_ENTRIES && Array.isArray(value)) {
+      const { own, others } = Object.groupBy(
+        value,
+        (entry) => isControlPlaneEntry(entry) ? "own" : "others",
+      );
+      if (own) add(`${ownId}/${CONTROL_PLANE_HOST}`, CONTROL_PLANE_ENTRIES_EFFECT, canonical(own));
+      if (others) add(ownId, effect, canonical(others));
+    } else if (effect?.keys !== undefined) {
       const [pattern, other] = effect.keys;
       for (const [key, item] of entriesOf(value)) {
         add(`${ownId}/${key}`, pattern.test(key) ? other : effect, canonical(item));

@@ -57,6 +57,9 @@ const ROUTING: Effect = { timing: "nextUse", isTried: true, probes: ["time", "pu
 /** The effect of a field or a document that this table does not know. */
 export const UNKNOWN_EFFECT: Effect = { timing: "nextUse", probes: ["time", "pull"] };
 
+/** The effect of the host entries that the server keeps for a worker's control planes. */
+export const CONTROL_PLANE_ENTRIES_EFFECT: Effect = { timing: "nextUse", isInert: true };
+
 const LINK = "name up mtu addresses routes multicast";
 const CONTROL_PLANE_POD = "extraArgs env resources";
 

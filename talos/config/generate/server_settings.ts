@@ -2,7 +2,8 @@
 
 /**
  * The settings that the server changes by itself or in the steps of an operation: the connection to
- * the server, the installation, the load balancer's port, CAs and component versions.
+ * the server, the installation, the load balancer's port, the control planes' addresses, CAs and
+ * component versions.
  *
  * @module
  */
@@ -10,11 +11,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { versionOfImage } from "../../../lib/lang/version.ts";
 import { type ConfigModel, documentId, encodeConfig, loadConfig } from "../config_load.ts";
-import { draftOf, put, read, take } from "../convert/draft.ts";
+import { type Draft, draftOf, put, read, take } from "../convert/draft.ts";
 import { parseDocuments } from "../documents.ts";
 import { COMPONENTS, settingsOf, withVersions } from "../kubernetes_components.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { secretsHeaderOf } from "../secret_values.ts";
+import { routeInText, setHostEntries } from "./worker_endpoint.ts";
 
 const PLACES: Readonly<Record<string, readonly string[]>> = {
   [MAIN_KIND]: [
@@ -38,12 +40,17 @@ const PLACES: Readonly<Record<string, readonly string[]>> = {
 export function withServerSettings(kept: string, fresh: string): string {
   if (kept === fresh) return kept;
   const [before, wanted] = [loadConfig(kept), loadConfig(fresh)];
-  const text = withVersionsOf(encodeConfig(withPlacesOf(before, wanted)), fresh);
+  const placed = withPlacesOf(before, wanted);
+  const addresses = routeInText(fresh)?.addresses;
+  if (!isDeepStrictEqual(addresses, routeInText(kept)?.addresses)) {
+    setHostEntries(placed, addresses);
+  }
+  const text = withVersionsOf(encodeConfig([...placed.values()]), fresh);
   if (text === encodeConfig(before)) return kept;
   return text === encodeConfig(wanted) ? fresh : secretsHeaderOf(kept) + text;
 }
 
-function withPlacesOf(model: ConfigModel, wanted: ConfigModel): ConfigModel {
+function withPlacesOf(model: ConfigModel, wanted: ConfigModel): Draft {
   const [draft, source] = [draftOf(model), draftOf(wanted)];
   for (const document of model) {
     const id = documentId(document);
@@ -56,7 +63,7 @@ function withPlacesOf(model: ConfigModel, wanted: ConfigModel): ConfigModel {
       if (value !== undefined) put(draft, document.kind, path, value, document.name);
     }
   }
-  return [...draft.values()];
+  return draft;
 }
 
 function withVersionsOf(config: string, wanted: string): string {

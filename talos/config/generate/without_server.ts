@@ -6,15 +6,12 @@ import { encodeConfig, loadConfig } from "../config_load.ts";
 import type { Contract } from "../contract.ts";
 import { draftOf } from "../convert/draft.ts";
 import { addBootTimeout } from "./boot_timeout.ts";
-import { hasKubePrism, setHostEntries, setWorkerEndpoint } from "./worker_endpoint.ts";
-
-/** How a worker finds its control planes. */
-export interface WorkerRoute {
-  /** The control planes' own addresses. */
-  readonly addresses: readonly string[];
-  /** Unset until a running worker has the host entries, because Talos caches a failed lookup. */
-  readonly usesName: boolean;
-}
+import {
+  hasKubePrism,
+  setHostEntries,
+  setWorkerEndpoint,
+  type WorkerRoute,
+} from "./worker_endpoint.ts";
 
 /**
  * Completes a configuration that has all its patches and site settings. Those would otherwise put

@@ -7,8 +7,8 @@ import { configFacts, parseDocuments } from "../documents.ts";
 import { generateBundle } from "../secrets/bundle.ts";
 import { validateConfig } from "../validate/validate.ts";
 import { generateManagedBase } from "./managed.ts";
-import { withBootSettings, type WorkerRoute } from "./without_server.ts";
-import { listHostAddresses } from "./worker_endpoint.ts";
+import { withBootSettings } from "./without_server.ts";
+import { listHostAddresses, routeInText, type WorkerRoute } from "./worker_endpoint.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
 const [SERVER, BALANCER] = ["fdae:41e4:649b:9303::1", "https://[fdae:41e4:649b:9303::1]:10000"];
@@ -60,6 +60,7 @@ Deno.test("a worker's name leads to its control planes and the server, beside a 
       deepStrictEqual(listHostAddresses(documents), ["192.0.2.1", "2001:db8::2", SERVER]);
       const endpoint = usesName ? "https://control-plane.batuta.internal:6443" : BALANCER;
       strictEqual(configFacts(documents).endpoint, endpoint);
+      deepStrictEqual(routeInText(text), { addresses: ["192.0.2.1", "2001:db8::2"], usesName });
       strictEqual(text.match(/nas\.example/g)?.length, 1);
     }
   }

@@ -26,6 +26,14 @@ export const WORKER_ENDPOINT = `https://${CONTROL_PLANE_HOST}:${WORKER_API_PORT}
 /** The field with the host entries. */
 export const HOST_ENTRIES = "machine.network.extraHostEntries";
 
+/** How a worker finds its control planes. */
+export interface WorkerRoute {
+  /** The control planes' own addresses. */
+  readonly addresses: readonly string[];
+  /** Unset until a running worker has the host entries, because KubePrism needs them first. */
+  readonly usesName: boolean;
+}
+
 /** Whether an item of {@linkcode HOST_ENTRIES} is one that the server maintains. */
 export function isControlPlaneEntry(entry: unknown): boolean {
   const aliases = pickList(entry, "aliases");
@@ -56,11 +64,28 @@ export function setHostEntries(draft: Draft, controlPlanes: readonly string[] | 
   if (entries.length > 0) put(draft, MAIN_KIND, HOST_ENTRIES, entries);
 }
 
-/** Makes the name the endpoint, in the form that the configuration has. */
-export function setWorkerEndpoint(draft: Draft): void {
+/** Sets the endpoint, by default to the name, in the form that the configuration has. */
+export function setWorkerEndpoint(draft: Draft, url = WORKER_ENDPOINT): void {
   const [kind, path] = draft.has("KubeClusterConfig")
     ? ["KubeClusterConfig", "endpoint"]
     : [MAIN_KIND, "cluster.controlPlane.endpoint"];
   take(draft, path, kind);
-  put(draft, kind, path, WORKER_ENDPOINT);
+  put(draft, kind, path, url);
+}
+
+const ENTRY = new RegExp(
+  `^ *- ip: ["']?([\\da-f.:]+)["']?\\n +aliases:\\n +- ${RegExp.escape(CONTROL_PLANE_HOST)}$`,
+  "gm",
+);
+
+/**
+ * The route in a configuration as Talos or the server prints it; absent without the host entries.
+ * It does not parse the text, because it runs for every status of every worker.
+ */
+export function routeInText(config: string): WorkerRoute | undefined {
+  if (!config.includes(CONTROL_PLANE_HOST)) return undefined;
+  const all = [...config.matchAll(ENTRY)].map(([, address = ""]) => address);
+  if (all.length === 0) return undefined;
+  const addresses = all.filter((address) => address !== SERVER_TUNNEL_ADDRESS);
+  return { addresses, usesName: config.includes(WORKER_ENDPOINT) };
 }

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lets workers drop a leaving control plane from their host entries before it leaves etcd. Its API
+ * server then accepts connections and never answers, and the wiped machine may join another cluster.
+ *
+ * The wait protects no data, and the removal may be the repair that the workers need. So it leaves
+ * out the workers that cannot be changed now, and ends when the rollout makes no progress.
+ *
+ * @module
+ */
+
+import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { routeInText } from "../../../talos/config/generate/worker_endpoint.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
+
+/** A leaving control plane waits this long for the next worker to drop its address. @limit Rollouts */
+const STALLED_MS = 120_000;
+
+/** A leaving control plane waits at most this long for all workers to drop its address. @limit Rollouts */
+const MAX_WAIT_MS = 900_000;
+
+/** The types that {@linkcode findWorkersBehind} reads. */
+export const WORKER_SOURCES = lookup(
+  ClusterEndpoint,
+  ClusterMachineConfigStatus,
+  ClusterMachineStatus,
+  ClusterMaintenance,
+  MachineSetNode,
+);
+
+/** The workers that still have the address of a leaving control plane, and can be changed. */
+export interface WorkersBehind {
+  readonly machines: readonly string[];
+  /** When a worker last dropped the address; 0 if none has. */
+  readonly progressMs: number;
+}
+
+/** Reads the workers of a leaving control plane; `undefined` if it need not wait for any. */
+export async function findWorkersBehind(
+  { id: leaving, labels }: Pick<Metadata, "id" | "labels">,
+  reader: ReaderOf<{ workers: typeof WORKER_SOURCES }>,
+  nowMs: number,
+): Promise<WorkersBehind | undefined> {
+  const cluster = labels[LABEL_CLUSTER] ?? "";
+  const listed = (await reader.find(ClusterEndpoint, cluster))?.spec.ownAddresses?.byMachine ?? {};
+  const others = Object.entries(listed).flatMap(([id, address]) => id === leaving ? [] : address);
+  if (others.length === 0) return undefined;
+  const maintenance = (await reader.find(ClusterMaintenance, cluster))?.spec;
+  const ofCluster = { labels: { [LABEL_CLUSTER]: cluster } };
+  const machines: string[] = [];
+  let progressMs = 0;
+  for (
+    const { metadata: { id }, spec } of await reader.list(ClusterMachineConfigStatus, ofCluster)
+  ) {
+    const route = routeInText(spec.redactedCurrentMachineConfig);
+    if (route === undefined) continue;
+    if (route.addresses.every((address) => others.includes(address))) {
+      progressMs = Math.max(progressMs, spec.lastChange ? instantMs(spec.lastChange.time) : 0);
+      continue;
+    }
+    const status = await reader.find(ClusterMachineStatus, id);
+    const canChange = status !== undefined && LABEL_CONNECTED in status.metadata.labels &&
+      !status.spec.isRemoved && status.spec.lastConfigError === "" && spec.drift === undefined &&
+      findMachineHold(maintenance, id, nowMs) === undefined &&
+      machineLockOf((await reader.find(MachineSetNode, id))?.metadata) === undefined;
+    if (canChange) machines.push(id);
+  }
+  return machines.length === 0 ? undefined : { machines, progressMs };
+}
+
+/** Whether a control plane that has waited for this long goes on waiting. */
+export function waitsForWorkers(
+  { progressMs }: WorkersBehind,
+  elapsedMs: number,
+  nowMs: number,
+): boolean {
+  return elapsedMs < MAX_WAIT_MS && Math.min(elapsedMs, nowMs - progressMs) < STALLED_MS;
+}
