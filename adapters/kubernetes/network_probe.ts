@@ -38,6 +38,7 @@ import {
 } from "./probe_program.ts";
 import type { KubernetesTarget } from "./target.ts";
 import { listObjects } from "./watch.ts";
+import { listWorkloadPorts, type WorkloadPort } from "./workload_ports.ts";
 
 interface Wanted {
   /** Unique within the group. */
@@ -118,6 +119,12 @@ export interface NetworkProbeCalls {
     pod: Pick<NetworkPod, "node" | "isOnHost"> & Pick<NetworkObjects, "image">,
     options?: CallOptions,
   ): Promise<string>;
+  /** The TCP ports that the ready pods of a node declare, the most exposed first. */
+  listWorkloadPorts(
+    target: KubernetesTarget,
+    node: string,
+    options?: CallOptions,
+  ): Promise<readonly WorkloadPort[]>;
   /** Whether a Service of the cluster's users has a node port. */
   usesNodePorts(target: KubernetesTarget, options?: CallOptions): Promise<boolean>;
 }
@@ -170,6 +177,8 @@ export function networkProbeCalls(
       assertSuccess("try a probe pod", target, reply);
       return "";
     },
+    listWorkloadPorts: (target, node, options) =>
+      listWorkloadPorts(callWith(caller, target, options), node),
     usesNodePorts: async (target, options) =>
       (await listObjects(caller, target, "/api/v1/services?", options)).objects.some((service) =>
         valueAt(service, "metadata", "labels", LABEL_GROUP) === undefined &&

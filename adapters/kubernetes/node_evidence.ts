@@ -39,13 +39,15 @@ export interface NodeQuery {
   readonly pods: readonly string[];
   /** Asks for the workloads, and names the DaemonSets that should have a ready pod. */
   readonly daemonSets?: readonly string[] | undefined;
+  /** The other workloads that should be ready. */
+  readonly applications?: readonly string[] | undefined;
 }
 
 /** Reads a node and the mirror pods of the named components. */
 export async function readNodeEvidence(
   caller: KubernetesCaller,
   target: KubernetesTarget,
-  { node, pods, daemonSets }: NodeQuery,
+  { node, pods, daemonSets, applications }: NodeQuery,
   options?: CallOptions,
 ): Promise<NodeEvidence> {
   const read: FindObject = async (path) => {
@@ -70,7 +72,7 @@ export async function readNodeEvidence(
     renewTime: asText(valueAt(lease, "spec", "renewTime")),
     pods: mirrors,
     workloads: object && daemonSets &&
-      await readNodeWorkloads(read, object, daemonSets).catch(formatError),
+      await readNodeWorkloads(read, object, daemonSets, applications).catch(formatError),
   };
 }
 

@@ -3,6 +3,13 @@
 /** Reads how a node and its pods fare, for the outcome checks of the health gate. @module */
 
 import { asText, asTree, asTrees, type Tree, valueAt } from "./objects.ts";
+import {
+  type Placement,
+  type PlacementNode,
+  type PlacementPod,
+  readPlacementNode,
+  readPlacementPod,
+} from "./placement_objects.ts";
 
 /** A pod that is on a node, or a DaemonSet's pod that waits to be scheduled there. */
 export interface NodePod {
@@ -13,8 +20,18 @@ export interface NodePod {
   readonly owner: string;
   /** `NAMESPACE/NAME/REVISION`; empty for other pods. */
   readonly daemonSet: string;
+  /** The same for any other pod that runs until it is deleted, unless it is static. */
+  readonly application: string;
+  /** The API path of a controller that counts its ready pods; empty for other pods. */
+  readonly ownerPath: string;
+  /** The keys of the node labels on which its placement may depend. */
+  readonly selectedLabels: readonly string[];
   readonly phase: string;
   readonly isReady: boolean;
+  /** When its readiness last changed, or else when it was created. */
+  readonly unreadySinceMs: number;
+  /** When a container last exited other than in a reboot; minus infinity if none has. */
+  readonly crashedMs: number;
   /** Why the pod or one of its containers does not run, such as `OutOfcpu` or `CrashLoopBackOff`. */
   readonly reason: string;
   /** The reason is that of the whole pod, and not the exit of a container. */
@@ -28,6 +45,9 @@ export interface NodePod {
 
 /** The state of a node and its pods. */
 export interface NodeWorkloads {
+  readonly node: PlacementNode;
+  /** The whole cluster, if the health gate has needed it. A string is a call's error. */
+  readonly placement?: Placement | string | undefined;
   /** The conditions that report a problem, such as `DiskPressure`. */
   readonly pressure: readonly string[];
   /** `label KEY=VALUE` and `taint KEY=VALUE:EFFECT`. */
@@ -36,7 +56,7 @@ export interface NodeWorkloads {
   readonly osImage: string;
   /** Terminating pods are left out. */
   readonly pods: readonly NodePod[];
-  /** The requested DaemonSets that are unready here and on most other nodes. */
+  /** The requested workloads that are unready here and on most other nodes. */
   readonly downElsewhere: readonly string[];
 }
 
@@ -46,23 +66,32 @@ export type FindObject = (path: string) => Promise<Tree | undefined>;
 /** The kubelet forgets the crashes of a container that has run for this long. */
 const STABLE_RUN_MS = 10 * 60_000;
 
+/** Bounds the calls for a node on which everything is down. */
+const MAX_OWNER_READS = 10;
+
+/** The labels by which the node affinity of a volume usually selects. */
+const TOPOLOGY_LABEL = /topology|hostname|zone|nodename/;
+
 /**
- * Reads the pods of a node. Each of `daemonSets` costs further calls only while it has no ready pod
- * there.
+ * Reads the pods of a node. Each of `daemonSets` and `applications` costs further calls only while
+ * it has no ready pod there.
  */
 export async function readNodeWorkloads(
   find: FindObject,
   node: Tree,
   daemonSets: readonly string[],
+  applications: readonly string[] = [],
 ): Promise<NodeWorkloads> {
   const name = asText(valueAt(node, "metadata", "name"));
   const allocatable = asTree(valueAt(node, "status", "allocatable"));
+  const placed = readPlacementNode(node);
+  const topology = Object.keys(placed.labels).filter((key) => TOPOLOGY_LABEL.test(key));
   // Resource version 0 reads the API server's watch cache, which has an index by node, and not etcd.
   const list = async (path: string, on: string): Promise<NodePod[]> => {
     const selector = encodeURIComponent(`spec.nodeName=${on}`);
     return asTrees((await find(`${path}resourceVersion=0&fieldSelector=${selector}`))?.items)
       .filter((pod) => nodeOf(pod) === name && !valueAt(pod, "metadata", "deletionTimestamp"))
-      .map((pod) => readNodePod(pod, allocatable));
+      .map((pod) => readNodePod(pod, allocatable, topology));
   };
   const pods = await list("/api/v1/pods?", name);
   const podsOf = (id: string): NodePod[] => pods.filter(({ daemonSet }) => daemonSet === id);
@@ -77,7 +106,9 @@ export async function readNodeWorkloads(
     const { desiredNumberScheduled = 0, numberReady = 0 } = asTree(found?.status);
     if (2 * Number(numberReady) < Number(desiredNumberScheduled) - 1) downElsewhere.push(id);
   }
+  downElsewhere.push(...await listDownElsewhere(find, pods, applications));
   return {
+    node: placed,
     pressure: asTrees(valueAt(node, "status", "conditions")).filter(({ status }) =>
       status === "True"
     )
@@ -99,6 +130,22 @@ export async function readNodeWorkloads(
   };
 }
 
+async function listDownElsewhere(
+  find: FindObject,
+  pods: readonly NodePod[],
+  applications: readonly string[],
+): Promise<string[]> {
+  const unready = [...Map.groupBy(pods, ({ application }) => application)]
+    .filter(([id, own]) => applications.includes(id) && !own.some(({ isReady }) => isReady));
+  const down: string[] = [];
+  for (const [id, own] of unready.slice(0, MAX_OWNER_READS)) {
+    const path = own[0]?.ownerPath;
+    const { replicas = 0, readyReplicas = 0 } = asTree(path && (await find(path))?.status);
+    if (2 * Number(readyReplicas) < Number(replicas) - own.length) down.push(id);
+  }
+  return down;
+}
+
 /** Until a DaemonSet's pod is scheduled, only its affinity names its node. */
 function nodeOf({ spec }: Tree): string {
   const required = valueAt(
@@ -111,12 +158,15 @@ function nodeOf({ spec }: Tree): string {
   return asText(valueAt(spec, "nodeName")) || String(asTrees(term?.matchFields)[0]?.values ?? "");
 }
 
-function readNodePod(pod: Tree, allocatable: Tree): NodePod {
-  const { namespace, name, uid, labels, ownerReferences } = asTree(pod.metadata);
+function readNodePod(pod: Tree, allocatable: Tree, topology: readonly string[]): NodePod {
+  const { namespace, name, uid, ownerReferences } = asTree(pod.metadata);
   const status = asTree(pod.status);
   const controller = asTrees(ownerReferences).find((each) => each.controller === true);
   const owner = controller === undefined ? "" : `${namespace}/${controller.name}`;
-  const revision = asText(valueAt(labels, "controller-revision-hash"));
+  const placed = readPlacementPod(pod);
+  const kind = asText(controller?.kind);
+  const isApplication = !["DaemonSet", "Node", "Job"].includes(kind) && !placed.isStatic &&
+    (valueAt(pod, "spec", "restartPolicy") ?? "Always") === "Always";
   const condition = (type: string) => asTrees(status.conditions).find((each) => each.type === type);
   const containers = [status.initContainerStatuses, status.containerStatuses].flatMap(asTrees);
   const reasons = [
@@ -129,7 +179,15 @@ function readNodePod(pod: Tree, allocatable: Tree): NodePod {
     name: `${namespace}/${name}`,
     uid: asText(uid),
     owner,
-    daemonSet: controller?.kind === "DaemonSet" ? `${owner}/${revision}` : "",
+    daemonSet: kind === "DaemonSet" ? placed.revision : "",
+    application: isApplication ? placed.revision : "",
+    ownerPath: kind === "ReplicaSet" || kind === "StatefulSet"
+      ? ["/apis/apps/v1/namespaces", placed.namespace, `${kind.toLowerCase()}s`]
+        .concat(encodeURIComponent(asText(controller?.name))).join("/")
+      : "",
+    selectedLabels: [...selectedLabelsOf(placed), ...placed.claims.length > 0 ? topology : []],
+    unreadySinceMs: Date.parse(asText(condition("Ready")?.lastTransitionTime)) || placed.createdMs,
+    crashedMs: Math.max(...containers.map(crashedMs)),
     phase: asText(status.phase),
     isReady: status.phase === "Running" && condition("Ready")?.status === "True",
     reason:
@@ -140,6 +198,18 @@ function readNodePod(pod: Tree, allocatable: Tree): NodePod {
     restarts: containers.reduce((sum, { restartCount }) => sum + (Number(restartCount) || 0), 0),
     unstableUntilMs: Math.max(0, ...containers.map(unstableUntilMs)),
   };
+}
+
+function selectedLabelsOf({ selectors }: PlacementPod): string[] {
+  return selectors.flat().flatMap(({ matchLabels, matchExpressions }) => [
+    ...Object.keys(asTree(matchLabels)),
+    ...asTrees(matchExpressions).map(({ key }) => asText(key)),
+  ]);
+}
+
+function crashedMs({ lastState }: Tree): number {
+  const { reason, finishedAt } = asTree(valueAt(lastState, "terminated"));
+  return reason !== "Unknown" && Date.parse(asText(finishedAt)) || -Infinity;
 }
 
 /** Only the kubelet's message has the capacity at the time of a rejection; for CPUs in thousandths. */

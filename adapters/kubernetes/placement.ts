@@ -4,8 +4,8 @@
  * Predicts whether the scheduler can put a pod on a node.
  *
  * It evaluates taints, node selectors and affinity, volumes that are bound to nodes, requests, host
- * ports, and anti-affinity between the pods of one node. Any other constraint counts as met, so an
- * obstacle is certain, and a fit is certain only without `hasUnknownConstraints`.
+ * ports, and anti-affinity between the pods of one node. Any other constraint counts as met, so a
+ * blocker is certain, and a fit is certain only without `hasUnknownConstraints`.
  *
  * @module
  */
@@ -14,18 +14,18 @@ import { isEvictedByDrain, matchesNodeTerm, matchesSelector, type Tree } from ".
 import type { Placement, PlacementNode, PlacementPod, Taint } from "./placement_objects.ts";
 
 /** Why a pod cannot be scheduled on a node. */
-export interface Obstacle {
+export interface Blocker {
   readonly kind: "taint" | "selector" | "volume" | "resources" | "hostPort" | "antiAffinity";
   /** Such as `untolerated taint dedicated:NoSchedule`. It has no value of a label or a taint. */
   readonly message: string;
 }
 
 /** The first reason why a pod does not fit on a node beside `others`. Ignores a cordon. */
-export function obstacleOf(
+export function blockerOf(
   pod: PlacementPod,
   node: PlacementNode,
   others: readonly PlacementPod[],
-): Obstacle | undefined {
+): Blocker | undefined {
   const taint = node.taints.find((each) =>
     each.effect !== "PreferNoSchedule" && !pod.tolerations.some((own) => tolerates(own, each))
   );
@@ -70,14 +70,14 @@ export function strandedByDrain({ nodes, pods }: Placement, drained: string): Pl
   );
   const leaving = (byNode.get(drained) ?? []).filter(isEvictedByDrain).map((pod) => ({
     pod,
-    choices: open.filter((node) => !obstacleOf(pod, node, byNode.get(node.name) ?? [])),
+    choices: open.filter((node) => !blockerOf(pod, node, byNode.get(node.name) ?? [])),
   })).sort((left, right) =>
     left.choices.length - right.choices.length ||
     (right.pod.requests.memory ?? 0) - (left.pod.requests.memory ?? 0)
   );
   const stranded: PlacementPod[] = [];
   for (const { pod, choices } of leaving) {
-    const node = choices.find((each) => !obstacleOf(pod, each, byNode.get(each.name) ?? []));
+    const node = choices.find((each) => !blockerOf(pod, each, byNode.get(each.name) ?? []));
     if (node === undefined) stranded.push(pod);
     else byNode.set(node.name, [...byNode.get(node.name) ?? [], pod]);
   }

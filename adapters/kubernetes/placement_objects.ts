@@ -35,6 +35,8 @@ export interface PlacementNode extends KubernetesNode {
 export interface PlacementPod extends KubernetesPod {
   /** `KIND NAMESPACE/NAME` of the Deployment or other controller, or else of the pod. */
   readonly workload: string;
+  /** `NAMESPACE/NAME/REVISION` of its controller, or else of the pod. Its replicas have the same. */
+  readonly revision: string;
   /** A node must match one node selector term of each list. */
   readonly selectors: readonly (readonly Tree[])[];
   /** The same, for the node affinity of its PersistentVolumes. */
@@ -107,6 +109,8 @@ export function readPlacementNode(object: Tree): PlacementNode {
 export function readPlacementPod(object: Tree): PlacementPod {
   const pod = readPod(object);
   const spec = asTree(object.spec);
+  const owner = asTrees(valueAt(object, "metadata", "ownerReferences"))
+    .find(({ controller }) => controller === true);
   const { nodeAffinity, podAffinity, podAntiAffinity } = asTree(spec.affinity);
   const terms = asTrees(valueAt(nodeAffinity, REQUIRED, "nodeSelectorTerms"));
   const { known = [], unknown = [] } = Object.groupBy(
@@ -118,7 +122,9 @@ export function readPlacementPod(object: Tree): PlacementPod {
   );
   return {
     ...pod,
-    workload: workloadOf(object, pod),
+    workload: workloadOf(owner, pod),
+    revision: [pod.namespace, owner?.name ?? pod.name, pod.labels["controller-revision-hash"]]
+      .join("/"),
     selectors: [[{ matchLabels: spec.nodeSelector }], ...terms.length > 0 ? [terms] : []],
     volumes: [],
     tolerations: asTrees(spec.tolerations),
@@ -140,9 +146,10 @@ export function readPlacementPod(object: Tree): PlacementPod {
 }
 
 /** A Deployment names each ReplicaSet after itself and the hash of the pod template. */
-function workloadOf(object: Tree, { namespace, name, labels, isStatic }: KubernetesPod): string {
-  const owner = asTrees(valueAt(object, "metadata", "ownerReferences"))
-    .find(({ controller }) => controller === true);
+function workloadOf(
+  owner: Tree | undefined,
+  { namespace, name, labels, isStatic }: KubernetesPod,
+): string {
   if (owner === undefined || isStatic) return `Pod ${namespace}/${name}`;
   const [id, suffix] = [`${namespace}/${asText(owner.name)}`, `-${labels["pod-template-hash"]}`];
   return owner.kind === "ReplicaSet" && id.endsWith(suffix)

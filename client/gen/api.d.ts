@@ -674,7 +674,7 @@ export interface Schemas {
   "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number };
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
-  "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][] };
+  "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string> };
   "batuta.ClusterSiteSpec": { revision: string };
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
@@ -734,6 +734,7 @@ export interface Schemas {
   "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
   "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][] };
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean };
+  "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
@@ -825,7 +826,7 @@ export interface Schemas {
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
-  "batuta.OutcomeBaseline": { checks: string[]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[] };
+  "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
   "batuta.OwnAddresses": { byMachine: Record<string, string> };
   "batuta.OwnersReply": { warnings: string[] };
@@ -869,6 +870,7 @@ export interface Schemas {
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
+  "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
   "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };

@@ -85,6 +85,10 @@ export const RiskReason = defineReasons({
     "A new NoExecute taint removes the pods that do not tolerate it.",
     "Add tolerations or capacity on other nodes, and acknowledge the risk.",
   ),
+  WorkloadWithoutRoom: risk(
+    "With the new taints, labels or reservations of the nodes, the scheduler could not place a workload's next pod.",
+    "Add tolerations or capacity, limit the patch to fewer machines, or acknowledge the risk.",
+  ),
   TaintNotInEffect: risk(
     "A worker's configuration has a taint that never reached its Node. Setting it changes where pods run.",
     "Remove the taint from its config patch, or acknowledge the risk to set it.",

@@ -28,10 +28,12 @@ const TRIALS: readonly BadPatch[] = [{
 }, {
   name: "all-cpu-reserved",
   patch: kubelet(`extraConfig: {systemReserved: {cpu: "${cpus().length}"}}`),
+  risk: /insufficient cpu/,
   outcome: "rolled back",
 }, {
   name: "two-pods",
   patch: kubelet("extraConfig: {maxPods: 2}"),
+  risk: /too many pods/,
   outcome: "rolled back",
 }, {
   name: "wrong-cluster-dns",

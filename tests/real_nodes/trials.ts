@@ -24,6 +24,8 @@ export interface Trial {
   readonly risk?: RegExp;
   /** `held` leaves the risk unaccepted, for a harm that these nodes cannot show. */
   readonly outcome: "refused" | "held" | "rolled back" | "rolled out";
+  /** How many machines a patch that is rolled back may reach; one by default. */
+  readonly reaches?: number;
   /** Must match the refusal, the failure, or after a rollout the Nodes as JSON. */
   readonly evidence?: RegExp;
 }
@@ -119,7 +121,7 @@ function secondsSince(startMs: number): string {
 async function rollsBack(cluster: RealCluster, trial: Trial, changed: Changes): Promise<string> {
   const createdMs = Date.now();
   const rollback = async () => {
-    ok((await changed()).length <= 1, "the patch has reached a second machine");
+    ok((await changed()).length <= (trial.reaches ?? 1), "the patch has reached a further machine");
     return (await findResources(cluster.state, ConfigRollback))[0]?.spec;
   };
   const { failure, skipReason } = await poll("the failure is detected", rollback);

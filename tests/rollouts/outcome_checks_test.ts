@@ -145,6 +145,7 @@ Deno.test("each fault is found when it is new, and tolerated when it existed bef
       /^the kubelet has rejected pod ns\/app \(AnyReason\)$/,
     ],
     [{ pods: [cni(CRASHING)] }, /^the pod of DaemonSet ns\/cni is not ready \(CrashLoopBackOff\)$/],
+    [{ pods: [app(CRASHING)] }, /^pod ns\/app is not ready \(CrashLoopBackOff\)$/],
     [{ pods: [], unscheduled: [pendingFor("node")] }, /^the pod .* \(Unschedulable\)$/],
   ];
   for (const [world, message] of cases) {
@@ -165,7 +166,7 @@ Deno.test("what applications and operators do stops nothing", async () => {
   const cases: Readonly<Record<string, World>> = {
     "a redeployed DaemonSet": { pods: [cni(CRASHING, "2")] },
     "a DaemonSet that has left the node": { pods: [], unscheduled: [pendingFor("other")] },
-    "a crashing application": { pods: [app(CRASHING)] },
+    "a redeployed application": { pods: [app(CRASHING, "2")] },
     "a failed Job": { pods: [app(exited)] },
     "a pod over its own limit": { pods: [app(failed("Evicted"))] },
     "a shutdown": { pods: [app(failed("Terminated"))] },

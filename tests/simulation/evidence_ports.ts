@@ -42,6 +42,7 @@ export function kubernetesEvidence(
     );
   return {
     getFromService: () => Promise.reject(UNREACHABLE),
+    list: () => Promise.resolve([]),
     health: (target) => {
       const isReady = answers(target);
       return Promise.resolve({ isReady, reason: isReady ? "" : "connection refused" });

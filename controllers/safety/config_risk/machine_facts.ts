@@ -42,6 +42,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosSecurityState } from "../../../resources/talos_cache/runtime.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { findLastChange } from "../../config/last_change.ts";
 import { ROLLBACK_HOLD } from "./rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk_decision.ts";
@@ -51,6 +52,8 @@ import { FLANNEL } from "./fields.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
+import { findPlacementHold, PLACEMENT_CHECKS } from "./placement_hold.ts";
+import { type SchedulingChange, schedulingChangeOf } from "./scheduling.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
 import { findSharedValues } from "./unique_values.ts";
 import { riskOfValue } from "./values.ts";
@@ -76,7 +79,9 @@ const SOURCES = {
 type Reader = ReaderOf<typeof SOURCES>;
 
 /** Lets a `gather` call {@linkcode findConfigHold}. */
-export const CONFIG_RISK_SOURCES = unread(group({ ...SOURCES, rollback: ROLLBACK_HOLD }));
+export const CONFIG_RISK_SOURCES = unread(
+  group({ ...SOURCES, rollback: ROLLBACK_HOLD, placement: PLACEMENT_CHECKS }),
+);
 
 /** The firewall is checked against all control planes and this many workers. */
 const MAX_WORKERS = 50;
@@ -233,6 +238,16 @@ export async function findNodeChange(
   return nodeChangeOf(findNodeRisks(summarize(config), appliedOf(status), node));
 }
 
+/** How a configuration that a running machine does not have yet changes what its Node can take. */
+export function findSchedulingChange(
+  config: Found<typeof ClusterMachineConfig>,
+  status: Status | undefined,
+): SchedulingChange | undefined {
+  const data = config?.spec.data;
+  if (!data?.length || !isConfigured(status) || isApplied(data, status)) return undefined;
+  return schedulingChangeOf(appliedOf(status).scheduling, summarize(data).scheduling);
+}
+
 /** Why a machine must not get its generated configuration; `undefined` if it may. */
 export async function findConfigHold(
   machine: Resource<typeof ClusterMachine>,
@@ -251,6 +266,15 @@ export async function findConfigHold(
   const { volumes: record, acceptance } = await readInputs(SOURCES, machine, reader);
   const hold = findRiskHold(await readConfigRisks(machine, data, current, reader), acceptance);
   if (hold !== undefined || !isConfigured(current)) return hold;
+  // The change of a machine that has not passed the health gate may be its correction.
+  const change = current.spec.gate ? undefined : findSchedulingChange(config, current);
+  const placementHold = change && findPlacementHold(
+    machine.metadata.id,
+    change,
+    await reader.find(ClusterRiskStatus, acceptance.cluster),
+    acceptance,
+  );
+  if (placementHold !== undefined) return placementHold;
   const { volumes } = summarize(data);
   const { applied } = volumeFactsOf(current, record);
   const isUnchanged = [...volumes].every(([id, volume]) => {

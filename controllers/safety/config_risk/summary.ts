@@ -13,6 +13,7 @@ import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
 import { type NeededDocument, neededDocumentsOf } from "./removals.ts";
 import { type Versions, versionsOf } from "./rollback_risks.ts";
+import { type Scheduling, schedulingOf } from "./scheduling.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { uniqueValuesOf } from "./unique_values.ts";
 import { findUnusableValues, type UnusableValue } from "./values.ts";
@@ -31,6 +32,7 @@ export interface ConfigSummary {
   readonly naming: Naming;
   readonly addressing: Addressing;
   readonly node: NodeMetadata;
+  readonly scheduling: Scheduling;
   readonly uniqueValues: readonly string[];
   readonly needed: readonly NeededDocument[];
   readonly flannelPort: number | undefined;
@@ -62,6 +64,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     naming: namingOf(documents),
     addressing: addressingOf(documents),
     node: nodeMetadataOf(written),
+    scheduling: schedulingOf(documents),
     uniqueValues: uniqueValuesOf(documents),
     needed: neededDocumentsOf(documents),
     flannelPort: flannelPortOf(documents),

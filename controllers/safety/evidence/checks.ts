@@ -82,6 +82,8 @@ export interface Evidence {
   readonly components: MachineEvidence | string;
   /** The applied configuration, without secrets. */
   readonly config?: string | undefined;
+  /** A user has acknowledged that a pending change leaves a workload no room. */
+  readonly acceptsMisfits?: boolean;
   readonly etcd?: EtcdMemberStatus | string | undefined;
   readonly node?: NodeEvidence | string | undefined;
   /** `/readyz` of the machine's own API server. */

@@ -2,6 +2,7 @@
 
 /** Collects the evidence about one machine from its Talos API and its cluster. @module */
 
+import type { Clock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
@@ -11,11 +12,14 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { ownApiServer } from "../../shared/kubernetes_target.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import { type Evidence, isBooted } from "./checks.ts";
+import { readSharedPlacement } from "./shared_placement.ts";
+import { hasShrunk } from "./workloads.ts";
 
 /** The calls that provide evidence. None of them changes anything. */
 export interface EvidencePorts {
   readonly talos: Pick<TalosApi, "readComponents" | "etcdStatus">;
-  readonly kubernetes: Pick<KubernetesApi, "readNodeEvidence" | "health">;
+  readonly kubernetes: Pick<KubernetesApi, "readNodeEvidence" | "health" | "list">;
+  readonly clock: Pick<Clock, "nowMs">;
 }
 
 /** The machine to collect evidence about. */
@@ -36,11 +40,12 @@ const CALL_MS = 5_000;
 
 /** Collects evidence. A failed call is evidence too, so only an abort throws. */
 export async function collectEvidence(
-  { talos, kubernetes }: EvidencePorts,
+  ports: EvidencePorts,
   { isControlPlane, live, target, cluster, baseline, maxAgeMs }: Subject,
   signal: AbortSignal,
 ): Promise<Evidence> {
   if (target === undefined || !isBooted(live)) return { isControlPlane, live, components: "" };
+  const { talos, kubernetes } = ports;
   const asText = (error: unknown): string => {
     if (signal.aborted) throw error;
     return formatError(error);
@@ -56,7 +61,9 @@ export async function collectEvidence(
   const api = isControlPlane ? ownApiServer(cluster, target.address) : cluster;
   const { nodename, registersNode, staticPods } = components;
   const daemonSets = baseline === "new" ? [] : baseline?.daemonSets;
-  const query = { node: nodename, daemonSets, pods: staticPods.map(({ name }) => name) };
+  const { applications, scheduling } = typeof baseline === "object" ? baseline : {};
+  const pods = staticPods.map(({ name }) => name);
+  const query = { node: nodename, daemonSets, applications, pods };
   const node = !registersNode
     ? undefined
     : nodename === ""
@@ -65,5 +72,11 @@ export async function collectEvidence(
   // Check /readyz after the mirror pod: once that pod is current, the previous API server can no
   // longer answer.
   const readyz = isControlPlane ? await kubernetes.health(api, { signal }) : undefined;
-  return { ...evidence, node, readyz };
+  if (
+    typeof node !== "object" || typeof node.workloads !== "object" ||
+    !hasShrunk(node.workloads.node, scheduling)
+  ) return { ...evidence, node, readyz };
+  const placement = await readSharedPlacement(ports, cluster, signal);
+  signal.throwIfAborted();
+  return { ...evidence, node: { ...node, workloads: { ...node.workloads, placement } }, readyz };
 }

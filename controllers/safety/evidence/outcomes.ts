@@ -28,6 +28,14 @@ import {
   OUTCOME_CHECKS,
   type OutcomeCheck,
 } from "./checks.ts";
+import {
+  type Fault,
+  findUnready,
+  findWithoutRoom,
+  listWorking,
+  schedulingBaselineOf,
+  STARTING,
+} from "./workloads.ts";
 
 /** The evidence about a machine that answers. */
 interface Sources {
@@ -37,9 +45,8 @@ interface Sources {
   /** The machine's time, from its Lease; infinite if it is unknown. */
   readonly machineMs: number;
   readonly config: string;
+  readonly isControlPlane: boolean;
 }
-
-type Fault = Omit<Finding, "check"> & { readonly item: string };
 
 /** Returns the faults, or why the check cannot run. */
 type Run = (sources: Sources, before: OutcomeBaseline) => readonly Fault[] | string;
@@ -57,8 +64,6 @@ const EXPECTED_ENDS = [
   "NodeAffinity",
   "UnexpectedAdmissionError",
 ];
-
-const STARTING = ["", "ContainerCreating", "PodInitializing"];
 
 /** The settings that decide a node's name, besides the HostnameConfig document. */
 const NAME_SETTINGS = [
@@ -123,7 +128,15 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
       isStarting: item === "NetworkUnavailable",
     }))
   ),
-  "pods": withWorkloads(findLostPods),
+  "pods": withWorkloads((workloads, sources, before) => {
+    const ranBefore = ({ uid }: NodePod): boolean => before.pods.includes(hashOf(uid));
+    const context = { ...sources, before, ranBefore };
+    return [
+      ...findLostPods(workloads, sources, before),
+      ...findUnready(workloads, context),
+      ...findWithoutRoom(workloads, context),
+    ];
+  }),
   "daemon-sets": withWorkloads(({ pods, downElsewhere }, _sources, before) =>
     before.daemonSets.flatMap((item) => {
       const own = pods.filter(({ daemonSet }) => daemonSet === item);
@@ -204,6 +217,9 @@ export function baselineOf(evidence: Evidence): OutcomeBaseline | undefined {
     pods: present.map(({ uid }) => hashOf(uid)),
     owners: [...owners].map(hashOf),
     admission: admissionOf(sources),
+    applications: listWorking(pods, machineMs),
+    ...typeof workloads === "object" && !evidence.acceptsMisfits &&
+      { scheduling: schedulingBaselineOf(workloads, machineMs) },
   });
   for (const check of OUTCOME_CHECKS) {
     const faults = CHECKS[check](sources, baseline);
@@ -256,11 +272,13 @@ export function withOutcomes(
   };
 }
 
-function sourcesOf({ components: talos, node, config = "" }: Evidence): Sources | undefined {
+function sourcesOf(evidence: Evidence): Sources | undefined {
+  const { components: talos, node, config = "", isControlPlane } = evidence;
   if (typeof talos === "string" || talos.outcomes === undefined) return undefined;
-  if (typeof node === "string") return { talos, config, workloads: node, machineMs: Infinity };
+  const known = { talos, config, isControlPlane };
+  if (typeof node === "string") return { ...known, workloads: node, machineMs: Infinity };
   const { workloads = "the machine has no Node", renewTime = "" } = node ?? {};
-  return { talos, config, workloads, machineMs: Date.parse(renewTime) || Infinity };
+  return { ...known, workloads, machineMs: Date.parse(renewTime) || Infinity };
 }
 
 function admissionOf({ talos, workloads }: Sources): string {

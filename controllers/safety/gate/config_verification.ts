@@ -43,6 +43,7 @@ import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
+  LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
@@ -59,11 +60,11 @@ import { CONFIG_RISK_SOURCES, findConfigHold } from "../config_risk/machine_fact
 import { SLOT_STATE } from "../guards/slot_state.ts";
 import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
 import { BOOT } from "../../shared/talos_target.ts";
-import { isDispensable, isFirstOfSet } from "../probes/deferred.ts";
-import { listNetworkProbes, unreadyNetwork } from "../probes/network_tests.ts";
+import { changedPeersOf, isDispensable, isFirstOfSet } from "../probes/deferred.ts";
+import { listFollowerProbes, listNetworkProbes, unreadyNetwork } from "../probes/network_tests.ts";
 import { listProbes } from "../probes/probes.ts";
 import { progressOf } from "./progress.ts";
-import { hasFailed, withoutSkipped } from "../probes/results.ts";
+import { hasFailed, withoutSkipped, WORKLOAD_PORT } from "../probes/results.ts";
 import { createProbeRunner } from "../probes/runner.ts";
 import {
   findSubject,
@@ -137,6 +138,7 @@ export function configVerificationController(ports: VerificationPorts): Controll
         needsFix: health.hasFailedChange || isBroken(status, options.inputs.live, nowMs),
         isRefused: isNeeded && !holdsSlot && await isRefused(machine, options.inputs, reader),
         isDispensable: holdsSlot && await mayRebootForTest(machine, reader),
+        changedPeers: holdsSlot ? await findChangedPeers(machine, reader) : [],
         findSubject: () => findSubject(machine, reader),
         nowMs,
       };
@@ -238,6 +240,17 @@ async function isRefused(
   return hold !== undefined && hold.severity !== "progress";
 }
 
+async function findChangedPeers(
+  { metadata: { id, labels } }: Member,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<string[]> {
+  const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+  const statuses = await Promise.all(
+    changedPeersOf(id, set?.spec).map((peer) => reader.find(ClusterMachineStatus, peer)),
+  );
+  return statuses.flatMap((status) => status?.metadata.labels[LABEL_NODE_NAME] || []);
+}
+
 async function mayRebootForTest(
   { metadata }: Member,
   reader: ReaderOf<typeof INPUTS>,
@@ -253,7 +266,7 @@ async function mayRebootForTest(
 /** The new probes of a change. It does not wait for pods that the node is known not to start. */
 async function list(
   ports: ProbePorts,
-  { kinds, baseline }: Extract<VerificationAction, { kind: "list" }>,
+  { kinds, baseline, changedPeers, probes: listed }: Extract<VerificationAction, { kind: "list" }>,
   { config, slotState, maintenance }: FactsOf<typeof INPUTS>,
   subject: ProbeSubject & { readonly signal: AbortSignal },
 ): Promise<Probe[]> {
@@ -268,11 +281,20 @@ async function list(
   );
   const inPods = !kinds.includes("network")
     ? []
+    : changedPeers !== undefined
+    ? tolerated.length > 0
+      ? []
+      : await listFollowerProbes(ports, subject, changedPeers, subject.signal)
     : baseline === Result.UNKNOWN || isSilent || tolerated.includes("node")
     ? [unreadyNetwork("the change")]
     : await listNetworkProbes(ports, subject, subject.signal);
   return withoutSkipped(
-    [...onHost.map((probe) => ({ ...probe, baseline })), ...inPods],
+    [
+      ...onHost.map((probe) => ({ ...probe, baseline })),
+      ...inPods.filter((probe) =>
+        !listed.some(({ test, target }) => test === WORKLOAD_PORT && target === probe.target)
+      ),
+    ],
     maintenance?.spec.skippedProbes,
   );
 }

@@ -15,6 +15,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import {
   group,
+  lookup,
   one,
   parent,
   quiet,
@@ -31,6 +32,8 @@ import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labe
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { TARGET } from "../../shared/talos_target.ts";
@@ -61,6 +64,7 @@ const INPUTS = {
   live: LIVE_STATUS,
   target: TARGET,
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  risks: lookup(ClusterRiskStatus, RiskAcknowledgement),
   ...KUBERNETES_TARGET_INPUTS,
   ...HEALTH_CHECK_INPUTS,
 };
@@ -266,6 +270,14 @@ function prune(entries: Map<string, { readonly observedMs: number }>, nowMs: num
   }
 }
 
+async function acceptsMisfits(cluster: string, reader: HealthReader): Promise<boolean> {
+  for (const { id, code } of (await reader.find(ClusterRiskStatus, cluster))?.spec.risks ?? []) {
+    if (code !== RiskReason.WorkloadWithoutRoom.code) continue;
+    if (await reader.find(RiskAcknowledgement, id)) return true;
+  }
+  return false;
+}
+
 /** Observes a machine once, without recording anything. */
 export async function observe(
   ports: HealthPorts,
@@ -283,7 +295,9 @@ export async function observe(
   // In this step of a Kubernetes CA rotation no pod trusts the API. The next step restarts them.
   const isCutOff = facts.secret?.spec.rotationStep === RotationStep.ISSUE_FIRST &&
     facts.secret.spec.extraCerts?.k8s !== undefined;
-  const baseline = isCutOff && typeof before === "object" ? { ...before, daemonSets: [] } : before;
+  const baseline = isCutOff && typeof before === "object"
+    ? { ...before, daemonSets: [], applications: [] }
+    : before;
   const collected = await collectEvidence(ports, {
     baseline,
     maxAgeMs,
@@ -292,7 +306,11 @@ export async function observe(
     target: facts.target,
     cluster: await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader),
   }, signal);
-  const evidence = { ...collected, config: facts.applied?.spec.redactedCurrentMachineConfig };
+  const evidence = {
+    ...collected,
+    config: facts.applied?.spec.redactedCurrentMachineConfig,
+    acceptsMisfits: before === "new" && await acceptsMisfits(labels[LABEL_CLUSTER] ?? "", reader),
+  };
   const observation = evaluate(evidence);
   const observed = {
     evidence,

@@ -34,7 +34,7 @@ import {
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { OUTCOME_CHECKS } from "../evidence/checks.ts";
-import { findUntested, isUntested, lacksBaseline } from "../probes/results.ts";
+import { findUntested, isAdditional, isUntested, lacksBaseline } from "../probes/results.ts";
 import { OPEN_UPGRADES } from "../risk/untested_upgrades.ts";
 
 const INPUTS = {
@@ -108,7 +108,9 @@ function listUpgradeEvidence(
     const found = verifications.flatMap(
       ({ metadata: { id: machine }, spec: { phase, probes } }) => {
         const gap = findUntested(probes);
-        const hasPods = probes.some(({ kind, test }) => kind === "container" || test !== "");
+        const hasPods = probes.some(({ kind, test }) =>
+          kind === "container" || test !== "" && !isAdditional({ test })
+        );
         const isKnown = gap === undefined
           ? hasPods && phase === Phase.PASSED
           : !gap.wasUnready && !probes.some(lacksBaseline);
@@ -128,7 +130,8 @@ function listUpgradeEvidence(
 function listProbeResults({ changes, reboots, current }: Facts): UntestedMachine[] {
   const latest = [...changes, ...reboots]
     .filter(({ spec: { probes } }) =>
-      probes.some(({ kind }) => kind !== "dns") && !probes.some(lacksBaseline)
+      probes.some((probe) => probe.kind !== "dns" && !isAdditional(probe)) &&
+      !probes.some(lacksBaseline)
     )
     .map(({ metadata: { id, labels }, spec: { probes } }) =>
       create(UntestedMachineSchema, {

@@ -15,7 +15,7 @@ import {
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { needsCanaryReboot, type SettingChange } from "../../../talos/config/effects/settings.ts";
 import { keyOf, openChanges, overlaps, probeKindsOf } from "../probes/deferred.ts";
-import { isSkipped, lacksBaseline } from "../probes/results.ts";
+import { isAdditional, isSkipped, lacksBaseline } from "../probes/results.ts";
 import { PROBE_POLL_MS } from "../probes/runner.ts";
 import {
   type Member,
@@ -66,19 +66,21 @@ export function prepare(
     return facts.maintenance?.spec.windows.length ? { ...waiting, retryAfterMs: 60_000 } : waiting;
   }
   if (!isListed) {
-    // After the first of their set, workers need only the lookups that try mode waits for.
     const isFollower = untested.length === 0 && !facts.isFirstOfSet &&
       !(LABEL_CONTROL_PLANE_ROLE in labels);
-    const kinds = kindsOf(deferred, facts).filter((kind) =>
-      (!isFollower || kind === "dns") &&
-      !spec.probes.some((probe) => (probe.test ? "network" : probe.kind) === kind)
-    );
+    const kinds = unlistedKinds(kindsOf(deferred, facts), spec, facts, isFollower);
     const baseline = facts.needsFix ? Result.UNKNOWN : Result.PENDING;
     const hasObjects = spec.hasObjects || kinds.some((kind) => kind !== "dns" && kind !== "time");
     if (kinds.length > 0) {
       return {
         ...write(machine, { ...spec, phase: Phase.BASELINE, hasObjects, reason: "" }),
-        action: { kind: "list", kinds, probes: spec.probes, baseline },
+        action: {
+          kind: "list",
+          kinds,
+          probes: spec.probes,
+          baseline,
+          ...isFollower && { changedPeers: facts.changedPeers ?? [] },
+        },
         retryAfterMs: 0,
       };
     }
@@ -103,6 +105,23 @@ export function prepare(
     );
   const bootToEnd = reboots ? facts.boot : spec.bootToEnd;
   return write(machine, { ...spec, phase: Phase.VERIFYING, reboots, bootToEnd });
+}
+
+/**
+ * After the first of their set, workers need only the lookups that try mode waits for, and a test
+ * against changed machines.
+ */
+function unlistedKinds(
+  kinds: readonly ProbeKind[],
+  { probes }: Spec,
+  { changedPeers = [], needsFix }: VerificationFacts,
+  isFollower: boolean,
+): ProbeKind[] {
+  const listed = probes.filter((probe) => isFollower || !isAdditional(probe));
+  return kinds.filter((kind) =>
+    (!isFollower || kind === "dns" || kind === "network" && changedPeers.length > 0 && !needsFix) &&
+    !listed.some((probe) => (probe.test ? "network" : probe.kind) === kind)
+  );
 }
 
 /** The machine to wait for, and its failure if it has one. `untested` lacks the own entry. */

@@ -53,6 +53,8 @@ export interface VerificationFacts extends VerificationInputs {
   /** The server gives the machine its earlier patches back. */
   readonly isRollback?: boolean;
   readonly isFirstOfSet?: boolean;
+  /** The nodes of the changed machines against which a later worker is probed. */
+  readonly changedPeers?: readonly string[];
   readonly isKubernetesUpgrading?: boolean;
   readonly nowMs: number;
 }
@@ -64,6 +66,8 @@ export type VerificationAction =
     readonly kinds: readonly ProbeKind[];
     readonly probes: readonly Probe[];
     readonly baseline: Result;
+    /** For a later worker: the pod network is tested only against these nodes. */
+    readonly changedPeers?: readonly string[];
   }
   | ProbeAction
   | { readonly kind: "cleanUp" };

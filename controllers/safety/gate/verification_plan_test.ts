@@ -23,7 +23,7 @@ import {
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { redactedText } from "../../config/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
-import { keyOf, openChanges } from "../probes/deferred.ts";
+import { changedPeersOf, keyOf, openChanges } from "../probes/deferred.ts";
 import { Rank, type VerificationFacts } from "./verification_facts.ts";
 import { planVerification } from "./verification_plan.ts";
 
@@ -119,6 +119,22 @@ Deno.test("after the canary, only the first worker of a set is probed", () => {
     startMachine({ canaries, isFirstOfSet }).settle(BASE, MIRROR)?.probes.length
   );
   deepStrictEqual(counts, [3, 0]);
+});
+
+Deno.test("a later worker tests its pod network against changed machines", () => {
+  const passed = startMachine().settle(BASE, MIRROR)?.changes.map(keyOf) ?? [];
+  const canaries = fakeResource(ClusterCanaries, "c", { passed });
+  const { probes = [] } = startMachine({ canaries, changedPeers: ["a"] }).settle(BASE, MIRROR) ??
+    {};
+  deepStrictEqual(probes.map(({ kind }) => kind), ["network"]);
+  const slotOf = (place: number) =>
+    create(MachineSlotSchema, { machine: `m${place}`, number: BigInt(place) });
+  const peersAt = (place: number) =>
+    changedPeersOf(`m${place}`, {
+      slots: [slotOf(place)],
+      changed: Array.from({ length: place - 1 }, (_, at) => slotOf(at + 1)),
+    }).join();
+  deepStrictEqual([1, 2, 3, 5, 8, 9].map(peersAt), ["", "m1", "m1,m2", "", "m1,m7", ""]);
 });
 
 Deno.test("an image waits for a canary, except in a Kubernetes upgrade", () => {

@@ -121,6 +121,29 @@ export function isFirstOfSet(
       ));
 }
 
+/** After the first of a set, the workers up to this place in a rollout are probed, and every power of two. */
+const PROBED_FOLLOWERS = 4;
+
+/**
+ * The first and the latest machine of its set that a later machine tests its pod network against.
+ * Each test takes a few seconds, so in a large set most machines get none.
+ */
+export function changedPeersOf(
+  id: string,
+  { slots = [], changed = [] }: Partial<MachineSetSlotsSpec> = {},
+): string[] {
+  const own = slots.find(({ machine }) => machine === id);
+  const earlierOf = (all: MachineSetSlotsSpec["slots"]) =>
+    all.filter(({ machine, purpose, number }) =>
+      own !== undefined && machine !== id && purpose === own.purpose && number < own.number
+    ).map(({ machine }) => machine);
+  const peers = earlierOf(changed);
+  const place = 1 + new Set([...peers, ...earlierOf(slots)]).size;
+  return place <= PROBED_FOLLOWERS || Number.isInteger(Math.log2(place))
+    ? [...new Set([...peers.slice(0, 1), ...peers.slice(-1)])]
+    : [];
+}
+
 /** The hash of a setting's value. */
 export function hashOf(value: string): string {
   return createHash("sha256").update(value).digest("hex").slice(0, 16);

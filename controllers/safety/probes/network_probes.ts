@@ -15,16 +15,27 @@ import type { Attempt } from "../../../adapters/kubernetes/probe_program.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { BASELINE_MARK, type NetworkTest, peerPod, testOf } from "./network_tests.ts";
-import { innermost, isUntested, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";
+import {
+  innermost,
+  isAdditional,
+  isUntested,
+  messageOf,
+  NO_ANSWER_MS,
+  type Outcome,
+  PASSED,
+  PENDING,
+  WORKLOAD_PORT,
+} from "./results.ts";
 import type { ProbePorts, ProbeRun } from "./subject.ts";
+import { runWorkloadPortProbes } from "./workload_ports.ts";
 
 /** A baseline includes the image's download, and is not repeated after a failure. */
 const LIMITS = {
   baseline: { startMs: 120_000, attemptSeconds: 15 },
+  /** The first machine has tested the change, so a later one does not wait long for its pods. */
+  follower: { startMs: 20_000, attemptSeconds: 3 },
   result: { startMs: 30_000, attemptSeconds: 5 },
 };
-/** A call that gets no answer is repeated for this long, in ms. */
-const NO_ANSWER_MS = 20_000;
 /**
  * A probe waits this long for another node that is not ready, whose kubelet may be restarting.
  *
@@ -36,6 +47,7 @@ interface Round extends ProbeRun, ProbePorts {
   readonly cluster: KubernetesTarget;
   /** The pods on other nodes that are ready. */
   readonly peerPods: readonly NetworkPod[];
+  readonly isFollower: boolean;
 }
 
 type Test = NetworkTest & { readonly probe: Probe };
@@ -61,7 +73,14 @@ export async function runNetworkProbes(
   }
   const peers = new Set(all.filter((probe) => !isUntested(probe)).map(({ peer }) => peer));
   const peerPods = [...peers].filter((peer) => others.get(peer)).map(peerPod);
-  const round = { ...run, talos, kubernetes, cluster, peerPods };
+  const round = {
+    ...run,
+    talos,
+    kubernetes,
+    cluster,
+    peerPods,
+    isFollower: all.every((probe) => !probe.test || isAdditional(probe)),
+  };
   const { lost = [], first = [], second = [] } = Object.groupBy(
     due.map((probe) => ({ ...testOf(probe, node.name), probe })),
     ({ probe: { peer }, from }) =>
@@ -97,8 +116,8 @@ function withoutPeer({ peer }: Probe, { isBaseline, elapsedMs }: ProbeRun): Outc
     : untested(`node ${peer} is not ready`, PEER_RESTART_MS);
 }
 
-function limitsOf({ isBaseline }: Round) {
-  return isBaseline ? LIMITS.baseline : LIMITS.result;
+function limitsOf({ isBaseline, isFollower }: Round) {
+  return !isBaseline ? LIMITS.result : isFollower ? LIMITS.follower : LIMITS.baseline;
 }
 
 async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes> {
@@ -118,8 +137,16 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
   if (blocked.values().some((outcome) => outcome === PENDING)) {
     return new Map(tests.map((test) => [test.probe, blocked.get(test) ?? PENDING]));
   }
-  const ready = tests.filter((test) => blocked.get(test) === undefined);
-  const answers = await askPods(Map.groupBy(ready, ({ from }) => from.name), endpoints, round);
+  const { ready = [], ofWorkloads = [] } = Object.groupBy(
+    tests.filter((test) => blocked.get(test) === undefined),
+    ({ probe }) => probe.test === WORKLOAD_PORT ? "ofWorkloads" : "ready",
+  );
+  const [answers, ...ports] = await Promise.all([
+    askPods(Map.groupBy(ready, ({ from }) => from.name), endpoints, round),
+    ...[...Map.groupBy(ofWorkloads, ({ from }) => from.name)].map(([pod, own]) =>
+      runWorkloadPortProbes(own.map(({ probe }) => probe), pod, round)
+    ),
+  ]);
   const outcomes = new Map(
     tests.map((
       test,
@@ -128,6 +155,7 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
       blocked.get(test) ?? outcomeOf(test, answers.get(test.from.name) ?? {}, round),
     ]),
   );
+  for (const [probe, outcome] of ports.flat()) outcomes.set(probe, outcome);
   const failures = ready.filter(({ probe }) => outcomes.get(probe)?.result === Result.FAILED);
   if (round.isBaseline || failures.length === 0) return outcomes;
   const asked = new Map(

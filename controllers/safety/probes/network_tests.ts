@@ -16,8 +16,9 @@ import {
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import { hashOf } from "./deferred.ts";
-import { messageOf } from "./results.ts";
+import { CHANGED_PEER, messageOf, WORKLOAD_PORT } from "./results.ts";
 import type { ProbePorts, ProbeSubject } from "./subject.ts";
+import { listWorkloadPortProbes } from "./workload_ports.ts";
 
 /** How one probe runs. Without `to` or `attempt`, the pod must only run a command. */
 export interface NetworkTest {
@@ -41,10 +42,11 @@ const MAX_PEERS = 3;
 
 /** The probes of a machine's pod network. */
 export async function listNetworkProbes(
-  { kubernetes }: ProbePorts,
+  ports: ProbePorts,
   subject: ProbeSubject,
   signal: AbortSignal,
 ): Promise<Probe[]> {
+  const { kubernetes } = ports;
   const { node, cluster, image, documents, others } = subject;
   if (cluster === undefined || node.name === "") {
     return [untestedNetwork("the machine has no node")];
@@ -76,6 +78,7 @@ export async function listNetworkProbes(
       : [],
     ...usesNodePorts ? [probe("connect", "node-port", "", peers[0])] : [],
     probe("connect", "listeners"),
+    ...await listWorkloadPortProbes(ports, subject, peers[0], signal),
     probe("dns", "node-resolver", outsideName),
     probe("network", "new-pod"),
     ...["", ...peers].map((peer) => probe("network", "new-service", "", peer)),
@@ -83,6 +86,24 @@ export async function listNetworkProbes(
     probe("dns", "api-name", "kubernetes.default"),
     probe("dns", "name", outsideName),
     probe("dns", "new-node-resolver", outsideName),
+  ];
+}
+
+/**
+ * The probes of a later worker. A change can harm only the traffic between two changed nodes, and
+ * this node may have workloads that the first one lacks.
+ */
+export async function listFollowerProbes(
+  ports: ProbePorts,
+  subject: ProbeSubject,
+  changed: readonly string[],
+  signal: AbortSignal,
+): Promise<Probe[]> {
+  const peers = changed.filter((name) => subject.others.get(name));
+  if (subject.cluster === undefined || subject.node.name === "" || subject.image === "") return [];
+  return [
+    ...peers.map((peer) => create(ProbeSchema, { kind: "network", test: CHANGED_PEER, peer })),
+    ...await listWorkloadPortProbes(ports, subject, peers[0], signal),
   ];
 }
 
@@ -145,6 +166,9 @@ export function testOf({ test, target, peer }: Probe, node: string): NetworkTest
       return lookupTest(old, target);
     case "new-node-resolver":
       return lookupTest({ name: "new-dns", node, usesNodeDns: true }, target);
+    case WORKLOAD_PORT:
+      return { from: peerPod(peer), problem: "" };
+    case CHANGED_PEER:
     case "pod":
     case "second-family":
       return peerTest(old, peer, test === "second-family");

@@ -17,7 +17,23 @@ export interface Outcome {
 export const PENDING: Outcome = { result: Result.PENDING, message: "" };
 export const PASSED: Outcome = { result: Result.PASSED, message: "" };
 
+/** The test of a port that a workload declares. */
+export const WORKLOAD_PORT = "workload-port";
+/** The test between a later machine of a rollout and one that has the change already. */
+export const CHANGED_PEER = "changed-peer";
+
+/** A call that gets no answer is repeated for this long, in ms. */
+export const NO_ANSWER_MS = 20_000;
+
 const MAX_CAUSE_LENGTH = 220;
+
+/**
+ * Whether a probe only adds to those that test a change. If it fails before the change, as under a
+ * NetworkPolicy, it is dropped and leaves nothing untested.
+ */
+export function isAdditional({ test }: Pick<Probe, "test">): boolean {
+  return test === WORKLOAD_PORT || test === CHANGED_PEER;
+}
 
 /** Whether a probe has yet to run before the change. */
 export function lacksBaseline({ baseline }: Probe): boolean {
@@ -39,6 +55,7 @@ export function findUntested(probes: readonly Probe[]): Probe | undefined {
   const tested = probes.filter((probe) => !isUntested(probe));
   const hasNewPod = tested.some(({ test }) => test === "new-pod");
   return probes.filter(isUntested).find(({ kind, test, target, result }) =>
+    !isAdditional({ test }) &&
     (test === "new-pod" || test === "pod" || kind === "container" && !hasNewPod ||
       result === Result.UNKNOWN) &&
     !tested.some((other) => other.kind === kind && other.test === test && other.target === target)

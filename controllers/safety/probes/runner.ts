@@ -7,7 +7,15 @@ import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/ve
 import { hashOf } from "./deferred.ts";
 import { runNetworkProbes } from "./network_probes.ts";
 import { runProbes } from "./probes.ts";
-import { isOpen, lacksBaseline, messageOf, type Outcome } from "./results.ts";
+import {
+  isAdditional,
+  isOpen,
+  isUntested,
+  lacksBaseline,
+  messageOf,
+  type Outcome,
+  WORKLOAD_PORT,
+} from "./results.ts";
 import type { ProbePorts, ProbeSubject } from "./subject.ts";
 
 /**
@@ -109,7 +117,7 @@ export function createProbeRunner(
       return probes.map((probe) => ({
         ...withOutcome(probe, outcomes.get(probe), kind, waitedMs),
         ...probe.test !== "" && lacksBaseline(probe) && { image: context.image },
-      }));
+      })).filter((probe) => kind !== "baseline" || !(isAdditional(probe) && isUntested(probe)));
     },
   };
 }
@@ -119,7 +127,10 @@ export const IS_DUE: Readonly<Record<ProbeAction["kind"], (probe: Probe) => bool
   baseline: lacksBaseline,
   early: (probe) => probe.kind === "container" && isOpen(probe),
   result: isOpen,
-  watch: ({ test, baseline }) => test !== "" && baseline === Result.PASSED,
+  // A workload's port that has passed gets no further connection.
+  watch: ({ test, baseline, result }) =>
+    test !== "" && baseline === Result.PASSED &&
+    (test !== WORKLOAD_PORT || result !== Result.PASSED),
 };
 
 function withOutcome(
@@ -133,9 +144,9 @@ function withOutcome(
   if (kind === "baseline") {
     return { ...probe, message, baseline: result === Result.PASSED ? result : Result.FAILED };
   }
-  const isUntested = kind === "result" && result === Result.UNKNOWN &&
+  const isGivenUp = kind === "result" && result === Result.UNKNOWN &&
     waitedMs >= (outcome.maxWaitMs ?? OUTAGE_MS);
-  return { ...probe, result, message, ...isUntested && { baseline: Result.FAILED } };
+  return { ...probe, result, message, ...isGivenUp && { baseline: Result.FAILED } };
 }
 
 /** When the probes that are open after a change run next, in ms. */

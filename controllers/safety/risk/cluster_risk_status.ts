@@ -17,10 +17,18 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { type PendingPorts, pendingRisks } from "./pending.ts";
+import { type PendingPlacement, PLACEMENT_SOURCES, readPlacementRisks } from "./placement.ts";
+import { findPublishedRisk } from "../config_risk/placement_hold.ts";
+import type { PlacementPorts } from "../evidence/shared_placement.ts";
 import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "../risk_decision.ts";
 
 /** The acknowledgement of a change that is never made expires after this time. @limit Rollouts */
 const UNUSED_MS = 3_600_000;
+
+/** Pods come and go without a watch event, so a pending change is checked again, in ms. */
+const PLACEMENT_POLL_MS = 15_000;
+/** The other risks wait at most this long for the pods of a cluster, in ms. */
+const LIST_MS = 60_000;
 
 const INPUTS = {
   acceptance: CLUSTER_ACCEPTANCE,
@@ -29,17 +37,22 @@ const INPUTS = {
 };
 
 export function clusterRiskStatusController(
-  ports: PendingPorts & { readonly teardown: TeardownPort; readonly clock: Clock },
+  ports: PendingPorts & PlacementPorts & { readonly teardown: TeardownPort; readonly clock: Clock },
 ): Controller {
   const { teardown, clock } = ports;
   const pending = derived(pendingRisks(ports), (found) => Object.values(found).flat());
   return defineController({
     name: "risk.ClusterRiskStatusController",
     primary: Cluster,
-    inputs: { ...INPUTS, pending },
+    inputs: { ...INPUTS, pending, sources: PLACEMENT_SOURCES },
     output: ClusterRiskStatus,
     debounceMs: 200,
-    gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
+    gather: async ({ metadata: { id } }, reader, { signal }) => {
+      const deadline = AbortSignal.any([signal, AbortSignal.timeout(LIST_MS)]);
+      const placement = await readPlacementRisks(ports, id, reader, deadline);
+      signal.throwIfAborted();
+      return { placement, nowMs: clock.nowMs() };
+    },
     plan: (_cluster, facts) => planClusterRiskStatus(facts),
     act: (_cluster, ids, { signal }) => teardown.tearDown(RiskAcknowledgement, ids, { signal }),
   });
@@ -49,11 +62,27 @@ export function clusterRiskStatusController(
 export function planClusterRiskStatus(
   facts: FactsOf<typeof INPUTS> & {
     readonly pending: readonly LocatedRisk[];
+    readonly placement?: {
+      readonly changes: readonly PendingPlacement[];
+      readonly risks: readonly LocatedRisk[];
+    };
     readonly nowMs: number;
   },
 ): Plan<typeof ClusterRiskStatus, readonly string[]> {
   const { pending, acceptance, acknowledgements, current, nowMs } = facts;
-  const risks = assessRisks(pending, acceptance);
+  const { changes = [], risks: found = [] } = facts.placement ?? {};
+  // An acknowledgement must outlast a moment in which the workload happens to fit.
+  const kept = changes.filter(({ key }) => !found.some(({ risk }) => risk.change === key))
+    .flatMap((change) => {
+      const published = findPublishedRisk(change, current, acceptance);
+      return published?.isAcknowledged ? { risk: published.risk, machines: [change.machine] } : [];
+    });
+  const risks = assessRisks([...pending, ...found, ...kept], acceptance);
+  const placementChecks = Object.fromEntries(
+    changes.filter(({ onlyAddsLabels }) => !onlyAddsLabels).map((
+      { machine, key },
+    ) => [machine, key]),
+  );
   const idle = acknowledgements
     .filter(({ metadata }) => !risks.some(({ id }) => id === metadata.id))
     .map(({ metadata: { id, created } }) => {
@@ -62,9 +91,10 @@ export function planClusterRiskStatus(
     });
   const ended = idle.filter(({ leftMs }) => leftMs <= 0).map(({ id }) => id);
   const waitsMs = idle.map(({ leftMs }) => leftMs).filter((leftMs) => leftMs > 0);
+  if (changes.length > 0) waitsMs.push(PLACEMENT_POLL_MS);
   return {
     kind: "write",
-    spec: { risks },
+    spec: { risks, ...changes.length > 0 && { placementChecks } },
     ...ended.length > 0 && { action: ended },
     ...waitsMs.length > 0 && { retryAfterMs: Math.min(UNUSED_MS, ...waitsMs) },
   };

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIqoBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkihQIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIoEBChNIZWFsdGhDaGVja0Jhc2VsaW5lEg4KBnBhc3NlZBgBIAMoCRISCgp1bmFuc3dlcmVkGAIgAygJEg4KBmJyb2tlbhgDIAMoCRIoCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRib290GAUgASgJItUBCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEjIKDWhlYWx0aF9jaGVja3MYCSABKAsyGy5iYXR1dGEuSGVhbHRoQ2hlY2tCYXNlbGluZRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIqoBChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkihQIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIoEBChNIZWFsdGhDaGVja0Jhc2VsaW5lEg4KBnBhc3NlZBgBIAMoCRISCgp1bmFuc3dlcmVkGAIgAygJEg4KBmJyb2tlbhgDIAMoCRIoCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRib290GAUgASgJIpsCCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEjIKDWhlYWx0aF9jaGVja3MYCSABKAsyGy5iYXR1dGEuSGVhbHRoQ2hlY2tCYXNlbGluZRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJEhQKDGFwcGxpY2F0aW9ucxgUIAMoCRIuCgpzY2hlZHVsaW5nGBUgASgLMhouYmF0dXRhLlNjaGVkdWxpbmdCYXNlbGluZSKsAgoSU2NoZWR1bGluZ0Jhc2VsaW5lEg4KBnRhaW50cxgBIAMoCRIXCg9zZWxlY3RlZF9sYWJlbHMYAiADKAkSNgoGbGFiZWxzGAMgAygLMiYuYmF0dXRhLlNjaGVkdWxpbmdCYXNlbGluZS5MYWJlbHNFbnRyeRJACgthbGxvY2F0YWJsZRgEIAMoCzIrLmJhdHV0YS5TY2hlZHVsaW5nQmFzZWxpbmUuQWxsb2NhdGFibGVFbnRyeRIQCgh0YWtlbl9tcxgFIAEoARotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjIKEEFsbG9jYXRhYmxlRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -315,6 +315,20 @@ export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
    * @generated from field: repeated string owners = 8;
    */
   owners: string[];
+
+  /**
+   * The other workloads whose pods on the node were all ready, as NAMESPACE/NAME/REVISION.
+   *
+   * @generated from field: repeated string applications = 20;
+   */
+  applications: string[];
+
+  /**
+   * Absent if a user has acknowledged that the change leaves a workload no room.
+   *
+   * @generated from field: batuta.SchedulingBaseline scheduling = 21;
+   */
+  scheduling?: SchedulingBaseline | undefined;
 };
 
 /**
@@ -323,4 +337,51 @@ export type OutcomeBaseline = Message<"batuta.OutcomeBaseline"> & {
  */
 export const OutcomeBaselineSchema: GenMessage<OutcomeBaseline> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 4);
+
+/**
+ * What let the scheduler put pods on a node before a change.
+ *
+ * @generated from message batuta.SchedulingBaseline
+ */
+export type SchedulingBaseline = Message<"batuta.SchedulingBaseline"> & {
+  /**
+   * Hashes of the node's taints.
+   *
+   * @generated from field: repeated string taints = 1;
+   */
+  taints: string[];
+
+  /**
+   * The keys of the node labels that its pods select, and those of them that the node had.
+   *
+   * @generated from field: repeated string selected_labels = 2;
+   */
+  selectedLabels: string[];
+
+  /**
+   * @generated from field: map<string, string> labels = 3;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * By resource, in thousandths of its unit.
+   *
+   * @generated from field: map<string, double> allocatable = 4;
+   */
+  allocatable: { [key: string]: number };
+
+  /**
+   * The machine's time, in ms since 1970; 0 if it was unknown.
+   *
+   * @generated from field: double taken_ms = 5;
+   */
+  takenMs: number;
+};
+
+/**
+ * Describes the message batuta.SchedulingBaseline.
+ * Use `create(SchedulingBaselineSchema)` to create a new message.
+ */
+export const SchedulingBaselineSchema: GenMessage<SchedulingBaseline> = /*@__PURE__*/
+  messageDesc(file_batuta_rollout, 5);
 

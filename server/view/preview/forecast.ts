@@ -20,6 +20,7 @@ import { type Difference, findDifferences } from "./differences.ts";
 import { dryRun, type DryRunResult } from "./dry_run.ts";
 import { predictAssignmentEffects } from "./assignments.ts";
 import { predictMembershipEffects } from "./membership.ts";
+import { predictPlacementRisks } from "./placement.ts";
 import { predictPruning } from "./pruning.ts";
 import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
@@ -104,6 +105,7 @@ export async function forecast(
     ...pruning.risks,
     ...installs.risks,
     ...admission.risks,
+    ...await predictPlacementRisks(context, answered),
   );
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Compares the workloads of a node with its baseline: those that worked there must be ready if they
+ * are still there, and must have room.
+ *
+ * A workload is one revision of one controller. A redeployed one is therefore new, and is not judged.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import type { NodePod, NodeWorkloads } from "../../../adapters/kubernetes/node_workloads.ts";
+import type { PlacementNode, Taint } from "../../../adapters/kubernetes/placement_objects.ts";
+import {
+  type OutcomeBaseline,
+  type SchedulingBaseline,
+  SchedulingBaselineSchema,
+} from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { Finding } from "./checks.ts";
+import { findMisfits } from "./misfits.ts";
+
+/** A finding of an outcome check, without the check's name. */
+export type Fault = Omit<Finding, "check"> & { readonly item: string };
+
+/** What is known about a node besides its pods. */
+export interface WorkloadContext {
+  readonly before: OutcomeBaseline;
+  readonly ranBefore: (pod: NodePod) => boolean;
+  readonly isControlPlane: boolean;
+  /** The machine's time; infinite if it is unknown. */
+  readonly machineMs: number;
+}
+
+/** The reasons of a pod that may only be slow. */
+export const STARTING: readonly string[] = ["", "ContainerCreating", "PodInitializing"];
+
+/** The kubelet forgets a container's crash after this time. */
+const STABLE_MS = 10 * 60_000;
+
+/**
+ * An application's pod may be unready for this long if it is new on a changed node, or runs on a
+ * control plane, whose clients exit while its API server restarts.
+ *
+ * @limit Rollouts
+ */
+const WORKLOAD_START_MS = 300_000;
+
+/** The workloads whose pods on a node are all ready, and have not crashed lately. */
+export function listWorking(pods: readonly NodePod[], machineMs: number): string[] {
+  return [...Map.groupBy(pods.filter(isApplication), ({ application }) => application)]
+    .filter(([, own]) =>
+      own.every(({ isReady, crashedMs }) => isReady && crashedMs + STABLE_MS <= machineMs)
+    ).map(([id]) => id);
+}
+
+function isApplication({ application, phase }: NodePod): boolean {
+  return application !== "" && phase !== "Succeeded" && phase !== "Failed";
+}
+
+/** The applications that worked on the node, and have only unready pods there now. */
+export function findUnready(
+  { pods, node, downElsewhere }: NodeWorkloads,
+  { before, ranBefore, isControlPlane, machineMs }: WorkloadContext,
+): Fault[] {
+  // A pod may need another that was evicted, and that can return only after the health gate.
+  if (node.isUnschedulable) return [];
+  const hasHadTime = (pod: NodePod): boolean =>
+    !isControlPlane && (ranBefore(pod) || !STARTING.includes(pod.reason)) ||
+    Number.isFinite(machineMs) && machineMs - pod.unreadySinceMs >= WORKLOAD_START_MS;
+  return before.applications.flatMap((item) => {
+    const own = pods.filter((pod) => isApplication(pod) && pod.application === item);
+    const pod = own.find(hasHadTime);
+    if (pod === undefined || own.some(({ isReady }) => isReady)) return [];
+    const isInconclusive = downElsewhere.includes(item);
+    const message = `pod ${pod.name} is not ready` + (pod.reason && ` (${pod.reason})`) +
+      (isInconclusive ? ", like most replicas on other nodes" : "");
+    return { item, message, isInconclusive, isStarting: STARTING.includes(pod.reason) };
+  });
+}
+
+/** Records what lets the scheduler put the present pods on a node. */
+export function schedulingBaselineOf(
+  { node, pods }: NodeWorkloads,
+  machineMs: number,
+): SchedulingBaseline {
+  const keys = [...new Set(pods.flatMap(({ selectedLabels }) => selectedLabels))];
+  return create(SchedulingBaselineSchema, {
+    taints: node.taints.map(hashOfTaint),
+    selectedLabels: keys,
+    labels: Object.fromEntries(Object.entries(node.labels).filter(([key]) => keys.includes(key))),
+    allocatable: { ...node.allocatable },
+    takenMs: Number.isFinite(machineMs) ? machineMs : 0,
+  });
+}
+
+/** A value may come from a secret. */
+function hashOfTaint({ key, value, effect }: Taint): string {
+  return createHash("sha256").update(`${key}=${value}:${effect}`).digest("base64url").slice(0, 8);
+}
+
+/** Whether a node may take fewer pods than before. Only then is the whole cluster read. */
+export function hasShrunk(node: PlacementNode, before: SchedulingBaseline | undefined): boolean {
+  return before !== undefined && (
+    node.taints.some((taint) => !before.taints.includes(hashOfTaint(taint))) ||
+    before.selectedLabels.some((key) => node.labels[key] !== before.labels[key]) ||
+    Object.entries(before.allocatable)
+      .some(([name, amount]) => isSetByConfig(name) && (node.allocatable[name] ?? 0) < amount)
+  );
+}
+
+/** A device plugin registers its resource again some time after each start of the kubelet. */
+function isSetByConfig(resource: string): boolean {
+  return !resource.includes("/");
+}
+
+/** The workloads that worked on the node, and that its new taints, labels or size leave no room. */
+export function findWithoutRoom(
+  { node: reported, placement }: NodeWorkloads,
+  { before: { scheduling, applications, daemonSets } }: WorkloadContext,
+): Fault[] {
+  if (scheduling === undefined || placement === undefined) return [];
+  if (typeof placement === "string") {
+    const message = `the room for the node's workloads is unknown: ${placement}`;
+    return [{ item: "placement", message, isInconclusive: true }];
+  }
+  const { taints, selectedLabels, labels, allocatable, takenMs } = scheduling;
+  const devices = Object.entries(allocatable).filter(([name]) => !isSetByConfig(name));
+  const node = {
+    ...reported,
+    allocatable: { ...reported.allocatable, ...Object.fromEntries(devices) },
+  };
+  const others = Object.entries(node.labels).filter(([key]) => !selectedLabels.includes(key));
+  const old = {
+    ...node,
+    taints: node.taints.filter((taint) => taints.includes(hashOfTaint(taint))),
+    labels: { ...Object.fromEntries(others), ...labels },
+    allocatable,
+  };
+  const judged = placement.pods.flatMap((pod) =>
+    applications.includes(pod.revision)
+      ? { ...pod, node: node.name }
+      : daemonSets.includes(pod.revision)
+      ? pod
+      : []
+  );
+  const before = {
+    nodes: [old, ...placement.nodes.filter(({ name }) => name !== node.name)],
+    // An application that is scaled up until the cluster is full shows no fault of the node.
+    pods: placement.pods.filter(({ createdMs }) => takenMs === 0 || createdMs <= takenMs),
+  };
+  return findMisfits(before, [node], judged)
+    .map(({ workload, message }) => ({ item: workload, message }));
+}
